@@ -4,7 +4,6 @@
 Each TAR is in the format of `docker save`. OUT is a tar of an OCI image layout, which containerd, podman, skopeo and buildah read.
 The output is reproducible.
 """
-from __future__ import annotations
 
 import gzip
 import hashlib

@@ -3,7 +3,6 @@
 
 Each row is a ratio or a size, with its goal. Absolute times depend on the machine, so ratios are taken within one run. Exits with 1 if a
 goal is missed, unless the result is within that row's limit in missed.py."""
-from __future__ import annotations
 
 import argparse
 import os

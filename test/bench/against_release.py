@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """`make bench COMPARE=1`: runs the benchmarks named as arguments on the previous release and then on this checkout, and prints the ratio
 of each result. Each runs its own `make bench`, so that it also has its own chart, images and libraries."""
-from __future__ import annotations
 
 import re
 import subprocess

@@ -5,7 +5,6 @@ Two clients send requests. A busy-waiting C client (test/lab/probe.c) sees the r
 interrupt, and a process, which must be woken. The other client is an ordinary program with a packet socket that sleeps until the reply
 arrives, like a host's own resolver. On a busy machine that client waits milliseconds for a CPU, which a client on another machine would
 not. Measurements under load therefore use the kernel's receive timestamp."""
-from __future__ import annotations
 
 import json
 import statistics

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measures the delay, start time, CPU time and memory of a speaker that announces to FRR. The baseline is BIRD, which announces the same
 prefixes from the same node. Delays between two packets come from a capture on the node."""
-from __future__ import annotations
 
 import ipaddress
 import statistics

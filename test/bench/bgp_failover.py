@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measures what restarts and failures of a node cost with BGP, and whether load makes BFD fail. FRR and BIRD run at once."""
-from __future__ import annotations
 
 import functools
 import os

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measures the run time of `kubectl metallb why` and `plan` with 10,000 Services. Each Service has an EndpointSlice and a ServiceL2Status,
 and is announced by one of three speakers."""
-from __future__ import annotations
 
 import json
 import time

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measures installation time, and the impact of rolling updates on clients, in a full cluster with images, kubelets and Helm."""
-from __future__ import annotations
 
 import os
 import statistics

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measures the controller with 1,000 and 10,000 Services (memory, CPU, idle writes, latency of one edit) and the allocator alone.
 BENCH_SERVICES, MODEL_OPS and CTL_KILLS set the size of the run."""
-from __future__ import annotations
 
 import json
 import os

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measures how long new connections fail after a node's power loss, with and without --mark-dead-pods. The Service has the policy Cluster
 and a Pod on each of three nodes, and the node controller has its default grace period."""
-from __future__ import annotations
 
 import os
 from collections.abc import Iterator

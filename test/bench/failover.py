@@ -6,7 +6,6 @@
     RING_ROUNDS       rounds of each repeated measurement (20)
     FAILOVER_QUIET_S  length of the quiet period (600)
     FAILOVER_NODES    number of nodes for the cost at rest (20)"""
-from __future__ import annotations
 
 import contextlib
 import os

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Reports outage, moves and resets for each situation of test/lab/situations.py. The goals are the limits that the failover tests assert.
 Situations that need the same lab are adjacent, so that they share it."""
-from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs measurements at one size and at a tenth of it, and makes rows of the results."""
-from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass

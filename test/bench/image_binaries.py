@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Extracts the statically linked binaries from the container images. Memory is measured on these binaries."""
-from __future__ import annotations
 
 import os
 import subprocess

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measures the size of the images, and the memory of their statically linked binaries with 1,000 Services after unused memory has been
 returned to the kernel."""
-from __future__ import annotations
 
 import time
 from collections.abc import Iterator

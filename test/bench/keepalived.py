@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs Debian's keepalived (VRRPv3) on the nodes of a scenario, as the baseline for failover time and needless moves."""
-from __future__ import annotations
 
 import random
 import time

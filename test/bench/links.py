@@ -3,7 +3,6 @@
 
 The kernel's own announcement (net.ipv4.conf.*.arp_notify) cannot serve as a baseline: it is sent before a veth's queue works, and is
 lost."""
-from __future__ import annotations
 
 import fcntl
 import re

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Sets up a lab with thousands of Services and EndpointSlices for the scale benchmarks."""
-from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterator

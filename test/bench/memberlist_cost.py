@@ -3,7 +3,6 @@
 
 The cost benchmark runs 100 members ($RING_NODES) as separate processes, with encryption and memberlist's default timing. Each member
 monitors ten others, as a standby does with 1,000 IPs. The idle cluster runs for $STEADY_S seconds."""
-from __future__ import annotations
 
 import os
 import time

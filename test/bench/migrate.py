@@ -2,7 +2,6 @@
 """Replaces upstream speakers with metallb-c speakers one node at a time and back, $MIGRATE_ROUNDS times, and measures the impact of each
 step on the LAN and on clients. Then compares that with replacing all speakers at once. The upstream speakers are simulated by Go
 memberlist, MetalLB's election and an ARP responder."""
-from __future__ import annotations
 
 import os
 import time

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measures where IPs end up: how evenly a spread group uses the nodes, and how soon a new Service gets past addresses that other hosts
 use. Takes about two minutes."""
-from __future__ import annotations
 
 import math
 import time

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs every unit test for the other CPU architectures under QEMU, as `python3 -m test.run platforms` does."""
-from __future__ import annotations
 
 import time
 from collections.abc import Iterator

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measures how the plugin's CPU time and memory grow with configurations of several shapes, which it reads from files."""
-from __future__ import annotations
 
 import ipaddress
 import json

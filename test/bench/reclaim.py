@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measures `kubectl metallb reclaim` with 10 and with 10,000 Services, against the wrong change that it undoes."""
-from __future__ import annotations
 
 import ipaddress
 import time

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """One row of the benchmark table."""
-from __future__ import annotations
 
 from dataclasses import dataclass
 

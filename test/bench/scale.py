@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measures a speaker's memory and CPU with 1,000 and 10,000 Services (one EndpointSlice each), and while one node answers 5,000 requests a
 second for 1,000 IPs. Creating 10,000 Services takes minutes, so the scrape and CLI benchmarks reuse this cluster."""
-from __future__ import annotations
 
 import os
 import time

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measures a metrics scrape with 10,000 Services announced by one node, and whether scrapes delay ARP replies. Like Prometheus, the scraper
 fetches the whole page over a persistent HTTPS connection."""
-from __future__ import annotations
 
 import http.client
 import os

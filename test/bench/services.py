@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measures the time and the API writes needed to allocate IPs to 1,000 pending Services, under the chart's roles and under upstream
 MetalLB's. The baseline is the same number of PATCHes sent by curl, 16 at a time, in the same run. Writes are counted from the audit log."""
-from __future__ import annotations
 
 import json
 import statistics

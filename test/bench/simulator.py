@@ -4,7 +4,6 @@ runs the shipped state machines on a virtual clock.
 
 $SIM_ROUNDS sets the number of schedules, $SIM_DEATHS the node failures per cluster (half as many in the largest), $SIM_HOURS the hours of
 packet loss."""
-from __future__ import annotations
 
 import os
 import re

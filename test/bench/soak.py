@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs an hour ($SOAK_S seconds) of churn on a full cluster. test/cluster/churn.py defines the actions and the bounds. $SOAK_SEED repeats a
 run."""
-from __future__ import annotations
 
 import os
 import random

@@ -2,7 +2,6 @@
 """Measures how the CPU time of the programs and the plugin grows from 100 to 1,000 tenants, with layer 2 and with BGP. A tenant is a
 namespace, a pool that selects it, an advertisement and a Service. One speaker runs. With BGP, there is one node for five tenants, and the
 other nodes' speakers are imitated by their Pods and node reports. BENCH_TENANTS sets the larger size."""
-from __future__ import annotations
 
 import ipaddress
 import json

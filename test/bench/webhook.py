@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measures webhook latency with 1,000 stored pools, on one persistent connection like the API server's. The baseline is a round trip to a
 path that validates nothing."""
-from __future__ import annotations
 
 import http.client
 import json

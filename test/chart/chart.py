@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Helm helpers for the tests: render the chart to objects, or get the error message with which rendering fails."""
-from __future__ import annotations
 
 import json
 import os

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Applies the diffs of docs/migrate.md to a user's HelmRelease or Application, as a reader would."""
-from __future__ import annotations
 
 import re
 from typing import Any

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Reads a container image in the format of `docker save`."""
-from __future__ import annotations
 
 import json
 import os

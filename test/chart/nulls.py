@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Finds the Helm values that an installation may set to null, and groups them so that a few runs of Helm cover all."""
-from __future__ import annotations
 
 import json
 from collections.abc import Iterator

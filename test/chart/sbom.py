@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks an image's SPDX SBOM (valid, and consistent with the binary), its licence files, and that its build is reproducible."""
-from __future__ import annotations
 
 import hashlib
 import json

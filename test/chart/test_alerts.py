@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Evaluates each alert of the chart with promtool, on series that must fire the alert and on similar series that must not. Every
 case runs in each set-up of Prometheus that changes the labels of the series."""
-from __future__ import annotations
 
 import functools
 import itertools

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Upgrades each BGP mode of MetalLB with Helm on a real API server. The mode stays, and the chart refuses
 an order that would drop every route. test/e2e/bgp/test_bgp_migration.py shows that the accepted order keeps a route."""
-from __future__ import annotations
 
 import json
 import re

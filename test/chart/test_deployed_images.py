@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Upgrades a release that `make deploy` has installed with plain Helm, on a real API server."""
-from __future__ import annotations
 
 import re
 

@@ -2,7 +2,6 @@
 """Follows a new user after `helm install`: pastes the example from the notes into a shell, and runs `helm test`.
 
 There is no kubelet, so the test runs the container of the test Pod and writes the Pod's status."""
-from __future__ import annotations
 
 import re
 from collections.abc import Iterator

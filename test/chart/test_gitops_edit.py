@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """The manual's edit must keep a release's identity. A GitOps tool would otherwise uninstall MetalLB, with the CRDs and all pools."""
-from __future__ import annotations
 
 import copy
 

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests the images that `make images` writes to build/images. They are small, statically linked, runnable and reproducible, and hold only
 the program, CA certificates, the SBOM, licences and package data."""
-from __future__ import annotations
 
 import io
 import json

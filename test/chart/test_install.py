@@ -3,7 +3,6 @@
 upgrading from upstream MetalLB and rolling back loses no object.
 
 No controller serves the webhooks here, so tests that create pools first delete the webhook configuration."""
-from __future__ import annotations
 
 import json
 import re

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks that names, selectors, ports, mounts and keys match upstream MetalLB, in both the chart and the plain manifests. In-place upgrades
 and users' scripts, dashboards and patches depend on them."""
-from __future__ import annotations
 
 import re
 from collections.abc import Callable

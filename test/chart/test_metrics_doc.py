@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks that docs/metrics.md lists exactly the metrics in the sources and the alerts in the chart, and that the dashboard picture shows
 the current panels. test/e2e/docs/test_metrics.py checks what the running programs export."""
-from __future__ import annotations
 
 import json
 import re

@@ -2,7 +2,6 @@
 """Starts the real programs with what the chart renders, after a real API server has accepted it. What the chart renders, they must accept,
 and the chart must not refuse a text that they accept. The exception is TLS: the programs accept what their OpenSSL has, and the chart
 only what MetalLB accepts."""
-from __future__ import annotations
 
 import json
 import re

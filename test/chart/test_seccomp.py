@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks that the chart's seccomp profiles allow no system call that a container runtime's default profile would deny the same Pod.
 test/e2e/access/test_rbac_audit.py runs the programs under these profiles."""
-from __future__ import annotations
 
 import json
 from typing import Any

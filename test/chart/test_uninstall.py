@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Follows "Uninstall" in docs/install.md. Only the command for that purpose deletes the CRDs, and after a reinstallation every Service has
 its IP."""
-from __future__ import annotations
 
 import json
 import shutil

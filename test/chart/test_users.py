@@ -3,7 +3,6 @@
 The programs run as the rendered workloads specify and under the rendered roles. Each test ends with a client reaching a Service.
 
 There are no kubelets, so the tests read the log files instead of using `kubectl logs`."""
-from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager

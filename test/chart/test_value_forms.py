@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks the spelling of keys, nulls, and the forms of numbers and durations. The cases cover every key in files/keys.yaml."""
-from __future__ import annotations
 
 import functools
 import json

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks that values from every upstream version either render with their original meaning or are rejected with a clear message."""
-from __future__ import annotations
 
 import json
 import re

@@ -6,7 +6,6 @@ upstream schemas and the placeholder caBundle of 0.14. The result is not a worki
 
 UpstreamRelease builds the layer 2 objects of the 0.14.3 and 0.14.5 plain manifests and of the 0.16.1 chart, complete enough to run the
 programs."""
-from __future__ import annotations
 
 import base64
 import copy

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """A stand-in for MetalLB's chart in each BGP mode. It has the names, labels and variables that an upgrade depends on, and runs no BGP."""
-from __future__ import annotations
 
 import functools
 from pathlib import Path

@@ -5,13 +5,12 @@ announced with layer 2, and with BGP to a router. Lingering clients (test/lab/li
 
 A soak has a disruptive phase, in which the programs also restart, and a calm phase, over which their memory and file descriptors are
 compared."""
-from __future__ import annotations
 
-import sys
 import collections
 import json
 import random
 import re
+import sys
 import threading
 import time
 from collections.abc import Callable, Sequence

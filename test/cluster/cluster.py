@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Extends the lab to a full Kubernetes cluster: the controller manager creates Pods, the scheduler places them, and kubelets run them from
 the images of `make images`. The programs under test are installed with Helm or kubectl, as a user would."""
-from __future__ import annotations
 
 import hashlib
 import io

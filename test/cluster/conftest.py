@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """All tests share one cluster, because starting a cluster takes longer than most tests. Each test starts and ends without a metallb-c
 release, unless its file keeps one in a module fixture. With LAB_KEEP=1 the run stops at the first failure and leaves the cluster up."""
-from __future__ import annotations
 
 import os
 import re

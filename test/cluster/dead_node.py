@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Sets up a release with --mark-dead-pods, and measures what clients see when a node loses power. For the tests and the benchmark."""
-from __future__ import annotations
 
 import json
 import time

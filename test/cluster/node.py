@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A node of the full cluster: a lab network namespace plus private PID, mount, UTS and IPC namespaces and a private /run and /var. PID 1 is
 pod.c; when that process dies, all processes on the node die at once."""
-from __future__ import annotations
 
 import json
 import os

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Types the commands of one section of the manual, in their order."""
-from __future__ import annotations
 
 import tempfile
 from collections.abc import Callable

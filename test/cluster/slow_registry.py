@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """A registry on the control plane's host that serves one image, and makes each pull take a given time."""
-from __future__ import annotations
 
 import contextlib
 import hashlib

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs BGP with the chart and the images against real routers."""
-from __future__ import annotations
 
 import contextlib
 import json

@@ -3,7 +3,6 @@
 
 This cluster marks a node as not Ready after 8 to 10 s, so each test looks at the time before that. $DEAD_ROUNDS and $DEAD_FAULTS shorten
 the two long tests."""
-from __future__ import annotations
 
 import contextlib
 import json

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs the documented commands that need Pods or a Helm release: all those that test/lab/doc_commands.py does not assign to other tests."""
-from __future__ import annotations
 
 import re
 

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Replaces only the images of an upstream MetalLB installation. The programs must work with the upstream arguments, environment, probes,
 mounts, roles and CRDs, and must log what those do not allow."""
-from __future__ import annotations
 
 import json
 from typing import Any

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests both installation methods: Helm with default values, and `kubectl apply` of the manifest. Each must yield reachable IPs, and the
 Pods must run with only the privileges that the chart requests."""
-from __future__ import annotations
 
 import re
 from typing import Any

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks that a 32 MiB limit per program is enough for 1,000 Services, with network policies enabled."""
-from __future__ import annotations
 
 import pytest
 import yaml

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests broken and duplicate installations. The programs must log the problem and the fix, keep running where possible, and report
 readiness accurately."""
-from __future__ import annotations
 
 import json
 import time

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Upgrades the previous release with Helm and rolls it back, while clients use an IP on every node. The previous release's chart and images
 are built from Git history, so this test needs a full clone."""
-from __future__ import annotations
 
 import contextlib
 import os

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Follows the sections below "Renumber a pool" in docs/addresses.md, which change some of its steps. test_tasks.py types the steps as they
 are."""
-from __future__ import annotations
 
 import json
 import subprocess

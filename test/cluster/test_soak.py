@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs churn.py for a few minutes ($SOAK_S seconds, $SOAK_SEED); `make bench` runs it for an hour. No Service may lose or share its IP, no
 IP may be unreachable for long, memory and file descriptors must not grow, and API writes must stay bounded."""
-from __future__ import annotations
 
 import os
 from collections.abc import Iterator

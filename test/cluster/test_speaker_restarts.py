@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """The speakers keep or move an IP by what real kubelets report about their Pods. All settings have their defaults."""
-from __future__ import annotations
 
 import json
 import time

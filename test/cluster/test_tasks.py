@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Types the commands of the manual's tasks word for word, while clients connect. A test fails if it leaves out a command of its section."""
-from __future__ import annotations
 
 import contextlib
 import json

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests updates, rollbacks, drains, evictions and power loss on a cluster that carries traffic. Planned operations must lose no packet, and
 the cluster must recover from failures without intervention."""
-from __future__ import annotations
 
 import json
 from collections.abc import Iterator

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Follows the steps of docs/upgrade.md on the release that they are for, while clients open connections. A test fails if its section has
 a step that it does not name."""
-from __future__ import annotations
 
 import contextlib
 import re

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Installs the three example users' setups (test/chart/users) on a full cluster as Argo CD would: CRDs first, then the rest. Each test runs
 the commands from that user's documents and ends with a client reaching a Service."""
-from __future__ import annotations
 
 from pathlib import Path
 from typing import Any

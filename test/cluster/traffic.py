@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measures the impact of a cluster operation on the clients of an IP and on its ARP replies."""
-from __future__ import annotations
 
 import contextlib
 import time

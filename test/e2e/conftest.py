@@ -11,7 +11,6 @@ A test file configures its lab with module variables:
 A build in this checkout that is older than its sources is rebuilt first.
 Each test gets its own addresses (`block`), and its objects are deleted afterwards.
 With LAB_KEEP=1 in the environment, the run stops at the first failure and leaves the lab up for inspection."""
-from __future__ import annotations
 
 import fcntl
 import functools

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs memberlist clusters of Go members (hashicorp/memberlist) and C members in a private network namespace, with separate addresses for
 each test. Both programs read commands line by line and reply in JSON lines, so tests can treat them alike."""
-from __future__ import annotations
 
 import base64
 import contextlib

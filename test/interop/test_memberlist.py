@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests C members together with hashicorp/memberlist 0.5.1. Unless a test says otherwise, the probe interval is 200 ms, so a failed member
 is suspected within a second and declared dead one to five seconds later."""
-from __future__ import annotations
 
 import hashlib
 import os

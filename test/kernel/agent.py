@@ -7,7 +7,6 @@ Each TCP connection carries one request, as a line of JSON:
     {"signal": N, "pid": N}                                     replies {}
 
 Run as `python3 agent.py ADDRESS PORT`."""
-from __future__ import annotations
 
 import contextlib
 import json

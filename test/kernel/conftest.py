@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Fixtures for the tests on User-Mode Linux. All files share one guest. After a failure, the logs are copied to build/lab-logs/kernel."""
-from __future__ import annotations
 
 import shutil
 from collections.abc import Iterator

@@ -2,7 +2,6 @@
 """Boots User-Mode Linux inside a lab's sandbox, and runs commands in it.
 
 The guest sees the sandbox's files read-only, and may write to the run's directory. It is a process of the sandbox, so it ends with it."""
-from __future__ import annotations
 
 import json
 import os

@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A Lab whose three nodes run in the guest. One guest serves all tests: prepare() connects the nodes anew for each network."""
-from __future__ import annotations
 
-import sys
 import http.client
 import ipaddress
 import itertools
@@ -10,6 +8,7 @@ import json
 import re
 import socket
 import subprocess
+import sys
 import time
 from collections.abc import Callable
 from dataclasses import dataclass

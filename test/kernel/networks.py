@@ -8,7 +8,6 @@
 
 The LAN of test/lab/network.py is untagged. It carries the nodes' own addresses, gossip and the API. VLAN 10 is tagged on the nodes' ports,
 and has a client of its own. All interfaces of a node have the same MAC address."""
-from __future__ import annotations
 
 from dataclasses import dataclass
 

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests BGP and BFD with one router inside a VRF of the nodes and one outside."""
-from __future__ import annotations
 
 import time
 from collections.abc import Iterator

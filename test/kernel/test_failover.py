@@ -2,7 +2,6 @@
 """Tests failover where the nodes differ, have no address on the clients' VLAN, or use IPVS.
 
 The tests with IPVS come first, because test_networks.py ends with it and a change of kube-proxy's mode is slow."""
-from __future__ import annotations
 
 import time
 

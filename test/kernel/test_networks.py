@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests each kind of network for a single reply, a restart of the owner's speaker, and an owner that is cut off."""
-from __future__ import annotations
 
 import time
 

@@ -4,7 +4,6 @@ were allocated twice or taken away without a reason.
 
 The checker shares no code or design with the allocator and works on plain sets of addresses. It orders all versions of Services and pools
 by resourceVersion, which is etcd's cluster-wide revision."""
-from __future__ import annotations
 
 import bisect
 import contextlib

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """A small Kubernetes API client for the tests. A request takes 1-2 ms, whereas a kubectl process takes 100 ms."""
-from __future__ import annotations
 
 import http.client
 import json

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Reads the API server's audit log, so that tests can count requests, as in "one write per Service"."""
-from __future__ import annotations
 
 import json
 from collections import Counter

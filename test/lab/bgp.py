@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Creates and changes the BGP objects of a lab. Keyword arguments are fields of the spec, and the value None omits or removes a field."""
-from __future__ import annotations
 
 import time
 from typing import Any

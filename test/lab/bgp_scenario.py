@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Restarts and failures of nodes that announce one Service to several routers, as the routers and their clients see them. The tests and the
 benchmarks share this code."""
-from __future__ import annotations
 
 import contextlib
 import json

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Captures the frames on one host's link and dissects them with Wireshark's tshark, as an independent check of the speaker's frames."""
-from __future__ import annotations
 
 import struct
 from collections.abc import Callable

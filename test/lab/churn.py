@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Seeded random edits of Services and pools, for the controller tests."""
-from __future__ import annotations
 
 import contextlib
 import random

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The client host outside the cluster. It uses only ARP, NDP, TCP and UDP, has no route beyond its own subnet, and runs no Kubernetes
 component."""
-from __future__ import annotations
 
 import json
 import re

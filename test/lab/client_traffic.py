@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Client traffic that measures the impact of a failover: new TCP connections, a UDP stream and long-lived connections."""
-from __future__ import annotations
 
 import contextlib
 import errno

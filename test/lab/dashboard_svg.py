@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Draws a Grafana dashboard as a simple SVG from its JSON and Prometheus query results. Does no I/O, and supports only the Grafana features
 that the chart's dashboard uses."""
-from __future__ import annotations
 
 import math
 import textwrap

@@ -4,7 +4,6 @@ A second Service then skips an IP that another host uses, and a third is announc
 
 Nothing is simulated: the demo uses a real API server, nodes (network namespaces) with a real kube-proxy, the controller and speakers as
 manifests/metallb.yaml installs them, and a client outside the cluster."""
-from __future__ import annotations
 
 import argparse
 import json

@@ -8,7 +8,6 @@ and those of docs/bgp.md, which test/e2e/bgp runs.
 
 test/release/test_guides.py runs the helm and make commands again, in the state that the quick start leaves.
 test/e2e/docs/test_docs_failures.py pastes whole blocks, and lets their commands fail."""
-from __future__ import annotations
 
 import os
 import re

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """An independent implementation of the speakers' election rule, written from its specification, so that tests can assert which node must
 announce an IP."""
-from __future__ import annotations
 
 import hashlib
 from collections.abc import Iterable

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Faults for the announcing node, and helpers that measure their impact on the LAN and on clients. Used by tests and benchmarks."""
-from __future__ import annotations
 
 import ipaddress
 import json

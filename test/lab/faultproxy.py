@@ -8,9 +8,7 @@ stalled and slowed.
 
 This file holds both the proxy (`python3 -m test.lab.faultproxy`, run in the control plane's namespace) and its client, class FaultProxy.
 They exchange single JSON lines over a Unix socket."""
-from __future__ import annotations
 
-import sys
 import argparse
 import asyncio
 import contextlib
@@ -19,6 +17,7 @@ import re
 import socket
 import ssl
 import struct
+import sys
 from collections.abc import AsyncIterator
 from dataclasses import dataclass, field
 from pathlib import Path

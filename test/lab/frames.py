@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Builds and parses valid and invalid ARP and NDP frames, and provides a raw socket for them. Written from RFC 826 and RFC 4861; shares no
 code with the product."""
-from __future__ import annotations
 
 import ctypes
 import ipaddress

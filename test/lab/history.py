@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Reads the release, and the commits that wrote earlier formats of stored data, from the Git history. That needs a full clone."""
-from __future__ import annotations
 
 import subprocess
 from pathlib import Path

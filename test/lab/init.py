@@ -6,7 +6,6 @@ owner: the owner holds the other end of stdin, so a crash or kill -9 of pytest s
 stay until it is terminated (`demo --keep`).
 
 Run as `python3 -m test.lab.init RUN_DIR HOSTNAME`. Prints its PID in the owner's namespace, then "ready"."""
-from __future__ import annotations
 
 import contextlib
 import os

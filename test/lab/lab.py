@@ -3,9 +3,7 @@
 
 A lab is isolated from the host and leaves nothing behind (see sandbox.py). Every wait has a condition and a deadline, and a failed wait
 shows the log tails."""
-from __future__ import annotations
 
-import sys
 import functools
 import ipaddress
 import itertools
@@ -13,6 +11,7 @@ import json
 import os
 import shutil
 import subprocess
+import sys
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor

@@ -1,13 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Changes to a scenario's network: ports that drop or delay frames, other hosts, and devices that answer ARP and NDP for others. Each
 change is undone when the scenario ends."""
-from __future__ import annotations
 
-import sys
 import ipaddress
 import select
 import socket
 import subprocess
+import sys
 import threading
 from collections.abc import Callable
 

@@ -4,7 +4,6 @@ UDP from a fixed port, and may sit behind a router.
 
 The FIN of a connection that has moved matches no NAT state, so the new owner's kernel routes it, and may send the client a Redirect. A
 client that only opens new connections never sees that."""
-from __future__ import annotations
 
 import contextlib
 import socket

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """System calls that Python lacks, and helpers for /proc and cgroups."""
-from __future__ import annotations
 
 import contextlib
 import ctypes

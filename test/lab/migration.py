@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """The two ways to replace upstream MetalLB's speakers, measured with open connections. Used by the migration tests and benchmark."""
-from __future__ import annotations
 
 import time
 from collections.abc import Callable

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """A lab with a release of the chart, and a real Prometheus that scrapes it and evaluates its rules."""
-from __future__ import annotations
 
 import json
 import re

@@ -7,7 +7,6 @@
     client   10.4.0.100   has a route to its own subnet only
 
 Each MAC address ends in the last octet of the host's IPv4 address, which makes packet traces readable."""
-from __future__ import annotations
 
 from dataclasses import dataclass
 

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """`make picture`: draws docs/dashboard.svg, the chart's dashboard over a few minutes of a real cluster in which Services are created and
 used, and a node loses power and returns."""
-from __future__ import annotations
 
 import threading
 import time

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Creates the keys, certificates and tokens of a lab. Each run gets new ones, from the openssl command."""
-from __future__ import annotations
 
 import json
 import secrets

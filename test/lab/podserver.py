@@ -5,7 +5,6 @@ Binds the Pod's own addresses rather than the wildcard, because a UDP reply from
 never reach the client.
 
 Run as `python3 podserver.py NAME PORT ADDRESS...`. SIGUSR1 aborts all connections."""
-from __future__ import annotations
 
 import contextlib
 import selectors

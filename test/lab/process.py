@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Controls a long-running lab process (start, stop, kill, freeze, read its log), and provides the lab's polling wait."""
-from __future__ import annotations
 
 import json
 import signal

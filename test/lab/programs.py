@@ -12,7 +12,6 @@ The speakers decide by what Kubernetes says about their Pods, so a test must cho
 
 start() reports a speaker's container as running, with a higher restartCount if it has run in that Pod before.
 `kubectl logs` does not work. Use Process.log() instead."""
-from __future__ import annotations
 
 import base64
 import contextlib

@@ -5,7 +5,6 @@ would configure it.
 Debian's Prometheus lacks Kubernetes service discovery, so this module lists the objects with Prometheus's permissions and passes the same
 addresses and meta labels as static targets. No controller creates Endpoints or token Secrets here: endpoints() creates the Endpoints, and
 tokens come from the TokenRequest API."""
-from __future__ import annotations
 
 import json
 import time

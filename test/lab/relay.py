@@ -3,7 +3,6 @@
 
 Run as `python3 -m test.lab.relay INTERFACE INTERFACE [drop-probes]`. Each line on standard input sets the delay in seconds, which starts
 at 0. With drop-probes, ARP probes from 0.0.0.0 and neighbor solicitations from :: are dropped."""
-from __future__ import annotations
 
 import collections
 import contextlib

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Gets the privileges that the lab needs to create namespaces. The script test/privileged explains the ways."""
-from __future__ import annotations
 
 import os
 import sys

@@ -7,7 +7,6 @@ kill -9 can leave only the run's directory: PID 1 removes it, or the next run do
 
 One thread joins the sandbox's PID namespace and starts all children. They run inside the sandbox but remain ordinary subprocess.Popen
 children that the test can signal and wait for."""
-from __future__ import annotations
 
 import contextlib
 import os

@@ -7,7 +7,6 @@
         print(s.measure(lambda: s.power_off(s.owner), seconds=2))
 
 In every scenario node1 is the owner. By default the last node runs the only Pod, so that no measurement includes traffic to a dead Pod."""
-from __future__ import annotations
 
 import contextlib
 import ipaddress

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """The pytest fixture and the assertions that the failover scenario tests share. A test file loads this module with `pytest_plugins`."""
-from __future__ import annotations
 
 import os
 import re

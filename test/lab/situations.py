@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The failover situations that the tests assert on and the benchmarks report. Each function sets up a scenario, injects one kind of fault
 and returns what the client measured. `args` are extra speaker arguments. The scenario stays up until the next one starts."""
-from __future__ import annotations
 
 import collections
 import random

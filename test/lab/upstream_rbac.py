@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Upstream MetalLB's RBAC roles, for testing installations in which only the images were swapped."""
-from __future__ import annotations
 
 from typing import Any
 

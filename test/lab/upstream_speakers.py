@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Simulated upstream MetalLB speakers and related helpers, for the migration tests. A simulated speaker (test/interop/peer) is Go
 memberlist plus MetalLB's election and an ARP responder."""
-from __future__ import annotations
 
 import base64
 import hashlib

@@ -3,7 +3,6 @@
 
 A node masquerades a packet for a remote Pod with its tunnel address, which is in the Pod network. A packet for a local Pod passes the
 forward hook with the sender's own address. A policy that selects by source therefore treats the two paths differently."""
-from __future__ import annotations
 
 from test.lab import network
 

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Table tests of each .awk file with each awk, and of the lint check for the awk commands in scripts."""
-from __future__ import annotations
 
 import json
 import subprocess

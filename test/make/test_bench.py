@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests how the benchmarks judge their results. No benchmark runs."""
-from __future__ import annotations
 
 import json
 import subprocess

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Builds and tests with the oldest and the newest compilers and libraries, and with the Python that test/deps downloads. No warning is
 allowed. glibc, cJSON, uthash and check are always this machine's."""
-from __future__ import annotations
 
 import os
 import re

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks how test/deps downloads and compiles tools. The channel is a server on loopback, and Go is a script."""
-from __future__ import annotations
 
 import functools
 import hashlib
@@ -11,7 +10,6 @@ import re
 import shutil
 import signal
 import subprocess
-import sys
 import tarfile
 import threading
 from collections.abc import Iterator
@@ -27,6 +25,7 @@ from test.lab.process import wait_until
 from test.lab.sandbox import ROOT
 
 PINS = "test/tools/conda.sha256"
+PYTHON = "python" + (ROOT / ".python-version").read_text().strip()
 # Writes the -o file. With $HOLD it first records its PID and waits for that file.
 GO = """#!/bin/sh
 [ "$1" != version ] || exec echo go version go1.99.0
@@ -161,7 +160,7 @@ def test_a_terminated_run_ends_the_compiler(setup: Setup, tmp_path: Path) -> Non
     wait_until(lambda: linux.start_time(pid) is None, "the compiler has ended", 10)
 
 
-@pytest.mark.parametrize("program,tree", [("gcc", "newest/gcc"), (f"python{sys.version_info.major}.{sys.version_info.minor}", "newest/python")])
+@pytest.mark.parametrize("program,tree", [("gcc", "newest/gcc"), (PYTHON, "newest/python")])
 @pytest.mark.parametrize("script,is_downloaded", [("exit 127", True), ("echo 99", False)])
 def test_only_a_missing_gcc_or_python_is_downloaded(setup: Setup, tmp_path: Path, program: str, tree: str, script: str,
                                                     is_downloaded: bool) -> None:

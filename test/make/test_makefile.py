@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs make as a user would: on a machine that lacks packages, to install the plugin, and to release a tagged commit."""
-from __future__ import annotations
 
 import json
 import os

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Types the commands of the README as a user who is not root. test/as-user fails if one of them leaves a file of root's."""
-from __future__ import annotations
 
 import io
 import os

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs the commands that need no cluster with another awk, locale or Git configuration than that of this machine."""
-from __future__ import annotations
 
 import os
 import subprocess

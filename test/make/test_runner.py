@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks that parts which run at the same time cannot be omitted, fail unnoticed or outlive the run."""
-from __future__ import annotations
 
 import os
 import subprocess

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks the GitHub Actions workflows without running them: actionlint accepts them, and their commands are only make targets."""
-from __future__ import annotations
 
 import json
 import re

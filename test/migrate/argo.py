@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """The real Argo CD, as plain processes beside the API server, with a Git server. The Application "root" applies those in apps/."""
-from __future__ import annotations
 
 import os
 import tempfile

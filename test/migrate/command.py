@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """A make command that runs while the user reads its output and acts on it."""
-from __future__ import annotations
 
 import os
 import re

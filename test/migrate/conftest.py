@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """The tests share one clone and one cluster with registries. Each test starts with nodes that have only MetalLB's images."""
-from __future__ import annotations
 
 from collections.abc import Iterator
 from pathlib import Path

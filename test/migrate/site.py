@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """A user's cluster with MetalLB, a router, three Services, and clients that open connections to them."""
-from __future__ import annotations
 
 import contextlib
 import json

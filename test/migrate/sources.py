@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """The two places in which users name a chart and keep its values: an umbrella chart, and an Application of Argo CD."""
-from __future__ import annotations
 
 import contextlib
 import functools

@@ -4,7 +4,6 @@
 It has MetalLB's names, labels, roles, flags and metrics ports (test/chart/upstream.py). The programs are those of metallb-c, with a few
 strings changed and without graceful restart. In the FRR modes they cannot connect, and a real FRR in a Pod holds the sessions. A thread
 does what MetalLB's speakers and FRR-K8s do with FRRConfigurations, and tells a starting speaker whether to reject the configuration."""
-from __future__ import annotations
 
 import contextlib
 import copy

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Migrates, upgrades and goes back under the real Argo CD. The users do only what the commands and the manual say."""
-from __future__ import annotations
 
 import re
 import shutil

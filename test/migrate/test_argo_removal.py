@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """The real Argo CD removes metallb-c, and keeps the CRDs and the configuration. These tests need no kubelets."""
-from __future__ import annotations
 
 import shutil
 from collections.abc import Iterator

@@ -2,7 +2,6 @@
 """Follows the manual's steps for Bitnami's chart with a stand-in. Like that chart, it has a directory for each component, other names
 for the containers, a webhook that fails without the controller, a memberlist Secret from a hook, a Role outside those directories,
 speaker.args and extraDeploy."""
-from __future__ import annotations
 
 import json
 import re

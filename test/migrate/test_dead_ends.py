@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """In each of these situations the migration must go on, or name the cause and a step that works."""
-from __future__ import annotations
 
 import json
 import re

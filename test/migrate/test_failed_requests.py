@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Lets single requests fail. Bash ignores `set -e` in conditions and in `$(...)`, so a script can take a failure for an empty answer."""
-from __future__ import annotations
 
 import json
 import shlex

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Follows the output of the commands for a release that has Flux's labels. No Flux controller runs: Helm applies each commit."""
-from __future__ import annotations
 
 import re
 from pathlib import Path

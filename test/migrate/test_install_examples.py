@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs `make cluster-images`, and then the examples of docs/install.md with their placeholders filled in."""
-from __future__ import annotations
 
 import shutil
 

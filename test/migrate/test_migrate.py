@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Migrates each mode and installation method there and back, and with each fault, while clients open connections."""
-from __future__ import annotations
 
 import re
 import shutil

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Follows the manual's steps for a parent chart in each kind of repository, and renders a fresh clone as Argo CD does."""
-from __future__ import annotations
 
 import shutil
 import subprocess

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs the scripts with a kubectl that gives fixed answers. The real Helm renders the chart."""
-from __future__ import annotations
 
 import os
 import select

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """The CPU architectures for which images are built, and how to run their binaries here with QEMU user-mode emulation."""
-from __future__ import annotations
 
 import os
 import shutil

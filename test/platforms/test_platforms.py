@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests the images that `make images-multiarch` writes to build/images. Each image is small, has a binary for its platform, licences and
 a valid SBOM, and builds reproducibly."""
-from __future__ import annotations
 
 import hashlib
 import json

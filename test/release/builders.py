@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """The versions of podman, buildah and Docker that the tests use, each with a configuration and an image store of its own."""
-from __future__ import annotations
 
 import contextlib
 import json

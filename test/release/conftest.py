@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """The tests share one clone, one run of `make dist` and one cluster. Each test starts with nodes that have no metallb-c image."""
-from __future__ import annotations
 
 import json
 from collections.abc import Iterator

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A machine with only a loopback interface and a registry on it. The scripts of packaging/ run there with real tools, but the
 Dockerfiles compile nothing, so a build takes seconds."""
-from __future__ import annotations
 
 import contextlib
 import json

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs `make deploy` without a registry, from a fresh clone. It sorts first in this folder, so no registry has been started. node3 has
 containerd's socket and client where k3s has them, and the other nodes where kubeadm has them."""
-from __future__ import annotations
 
 import os
 import re

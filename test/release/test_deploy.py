@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs `make deploy` from a fresh clone, with buildah and with podman, and with a PATH that has no compiler, dpkg or Python."""
-from __future__ import annotations
 
 import ipaddress
 import json

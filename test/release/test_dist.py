@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks the files that `make dist` leaves, and that a second build gives the same checksums."""
-from __future__ import annotations
 
 import hashlib
 import json

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Types the commands of the guides in the state in which a reader has the cluster: after the quick start, which has no registry."""
-from __future__ import annotations
 
 import re
 import shutil

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs `make deploy` from a fresh clone with the newest buildah, podman and Docker, until a client reaches a Service."""
-from __future__ import annotations
 
 import os
 import shutil

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs `make publish` against a real registry, then installs and verifies the release from outside the checkout. cosign uses a key
 and no transparency log, so it contacts only the registry."""
-from __future__ import annotations
 
 import hashlib
 import re

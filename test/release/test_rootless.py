@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs the quick start's `make deploy` as an ordinary user, with rootless podman, Helm 4, the awk of macOS and a German locale."""
-from __future__ import annotations
 
 import shutil
 import subprocess

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs the scripts of packaging/ with old and new versions of each tool, and with tools that fail."""
-from __future__ import annotations
 
 import contextlib
 import re

@@ -2,7 +2,6 @@
 """A user's machine inside the test network: a fresh clone, a PATH with few tools, and real registries on the control plane's host.
 
 The test network has no route to a package mirror, so image builds in it depend on the layer cache that `make dist` has filled before."""
-from __future__ import annotations
 
 import json
 import os

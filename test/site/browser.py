@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Drives a headless Chromium through ChromeDriver's WebDriver API. The browser can reach only 127.0.0.1."""
-from __future__ import annotations
 
 import json
 import os

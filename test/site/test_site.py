@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Builds the site, and reads it in Chromium at desktop and phone width. It is served below a path, as on GitHub Pages."""
-from __future__ import annotations
 
 import re
 import shutil

@@ -2,7 +2,6 @@
 """Runs the main job on the oldest and the newest supported Kubernetes, installed from the manifest and from the chart.
 
 The API server and kube-proxy have the version under test. `test/deps --versions` provides them."""
-from __future__ import annotations
 
 import json
 import os

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that the plugin and the controller reach the API server wherever kubectl does: inside a Pod, and by DNS name under the seccomp
 profile. test/e2e/plugin/test_connection.py covers proxies, certificates and credential plugins."""
-from __future__ import annotations
 
 import contextlib
 import json

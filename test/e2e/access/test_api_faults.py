@@ -3,7 +3,6 @@
 
 Each test goes through the fault proxy. `http` uses HTTP/1.1 with faults on single requests; `raw` passes the programs' HTTP/2 connections
 through with faults at the byte level."""
-from __future__ import annotations
 
 import ipaddress
 import json

@@ -3,7 +3,6 @@
 
 After a restore, the API server accepts a watch from a resourceVersion that it has not reached yet, and sends no events up to that
 version. Both programs must detect this and relist."""
-from __future__ import annotations
 
 import time
 from collections.abc import Callable

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Enforces the chart's network policies with nftables around a controller in its own network namespace. All required traffic must pass, and
 nothing else. Speakers use the host network, where policies do not apply."""
-from __future__ import annotations
 
 from test.chart.chart import Objects, render
 from test.lab.api import METALLB

@@ -4,7 +4,6 @@ permitted, and every permission must be needed by some request.
 
 The programs run under the chart's seccomp profiles, changed so that a forbidden system call kills the process. The controller's listening
 and outgoing ports must match the network policies."""
-from __future__ import annotations
 
 import itertools
 import platform

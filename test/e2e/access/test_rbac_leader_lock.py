@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests leader election under roles without Lease permissions, such as upstream MetalLB's, where an annotation on the ConfigurationState is
 the lock. When the roles change during a rolling update, there must never be two leaders."""
-from __future__ import annotations
 
 from collections.abc import Iterator
 from typing import Any, NamedTuple

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs the programs under upstream MetalLB's roles, as after swapping only the images. Those roles lack `patch` on services/status and
 several optional reads."""
-from __future__ import annotations
 
 import json
 from collections import defaultdict

@@ -3,7 +3,6 @@
 
 The module variable ROUTERS lists the kinds of routers that a file uses. The default is FRR and BIRD, each old and new. A router runs from
 its configure() to the end of the test. The BGP objects are deleted after each test."""
-from __future__ import annotations
 
 from collections.abc import Iterator
 

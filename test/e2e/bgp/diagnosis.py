@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Reads what the plugin and the Announced condition say about BGP."""
-from __future__ import annotations
 
 import json
 from typing import Any

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """A BGP peer that misbehaves in ways that real routers cannot be told to. It listens on the lab's client host."""
-from __future__ import annotations
 
 import contextlib
 import itertools

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """One eBGP session from each node to BIRD, which is the only router that the gate sets up."""
-from __future__ import annotations
 
 import pytest
 

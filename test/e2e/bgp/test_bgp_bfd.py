@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests BFD against real routers: each field of a BFDProfile, the time to detect a dead node, and the handover between two speakers."""
-from __future__ import annotations
 
 import re
 import socket

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that an invalid BGP object costs no route and leaks none. The lab has no webhook to reject one."""
-from __future__ import annotations
 
 import time
 from typing import Any

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that editing or renaming a BGPPeer changes no route in the kernel of its router."""
-from __future__ import annotations
 
 import time
 from typing import Any

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests a speaker with routers and networks that fail. A fault may cost only its own session, and only while it lasts."""
-from __future__ import annotations
 
 import itertools
 import struct

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests a BGPPeer that takes its address from the default route of the first node."""
-from __future__ import annotations
 
 import time
 

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs the commands and the router configurations of docs/bgp.md as they are written."""
-from __future__ import annotations
 
 import re
 

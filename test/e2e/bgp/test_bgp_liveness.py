@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests the diagnosis of BGP while speakers restart or die. The reports and statuses of a dead speaker stay in the API."""
-from __future__ import annotations
 
 import json
 import time

@@ -4,7 +4,6 @@ and old and new nodes must share the traffic.
 
 MetalLB itself does not run. Real FRR takes its place on each node, and sends the attributes of the mode. The sessions are iBGP, where the
 modes differ in LOCAL_PREF."""
-from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterator

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests what depends on the node: peers with settings from the node, a prepended AS path, and the node's own address."""
-from __future__ import annotations
 
 import time
 from typing import Any

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """The basic sessions with GoBGP and OpenBGPD."""
-from __future__ import annotations
 
 import pytest
 

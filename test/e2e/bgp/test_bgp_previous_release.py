@@ -2,7 +2,6 @@
 """Upgrades the previous release and rolls it back, while clients use a Service of each protocol. Both Services have a former IP that is
 free and allowed, so a controller that misread the other release's condition could move them. The release is built from Git history, so this
 test needs a full clone."""
-from __future__ import annotations
 
 import ipaddress
 from pathlib import Path

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Replays test/recordings. After each step, the routers' paths and the nodes that reply to ARP must be the recorded ones."""
-from __future__ import annotations
 
 import json
 import pathlib

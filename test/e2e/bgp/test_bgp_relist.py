@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests a session during relists of 10,000 Services. The test has its own lab, which saves deleting them."""
-from __future__ import annotations
 
 import os
 from pathlib import Path

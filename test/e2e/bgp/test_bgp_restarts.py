@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests which routes the routers keep when a speaker restarts, and how soon they drop those of a node that leaves."""
-from __future__ import annotations
 
 import time
 from collections.abc import Callable

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that a rolling update stops at the first speaker that lacks routes. test/cluster/test_bgp.py has one with real kubelets."""
-from __future__ import annotations
 
 import time
 from collections.abc import Iterator

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests for which routers a new speaker pauses a rolling update, and for how long."""
-from __future__ import annotations
 
 import time
 from collections.abc import Iterator

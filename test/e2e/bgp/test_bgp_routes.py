@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests which nodes announce which routes, for every field of BGPAdvertisement and Community. The routers' tables decide."""
-from __future__ import annotations
 
 import ipaddress
 import time

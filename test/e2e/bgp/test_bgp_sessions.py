@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """The fields of a BGPPeer, with FRR and BIRD in an old and a new version. All four routers peer with the same speakers at once."""
-from __future__ import annotations
 
 import contextlib
 import time

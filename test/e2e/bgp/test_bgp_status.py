@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks what the speaker reports about BGP, when it is Ready, and that it takes no more than it needs."""
-from __future__ import annotations
 
 import base64
 import json

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests the annotation avoid-taints: the routes of a tainted node are a last resort, on routers with default settings."""
-from __future__ import annotations
 
 import time
 from typing import Any

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that ordinary disturbances cost no session, on routers that keep their default timers."""
-from __future__ import annotations
 
 import contextlib
 import json

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests peers that are given by an interface, on links that have only link-local addresses."""
-from __future__ import annotations
 
 import pytest
 

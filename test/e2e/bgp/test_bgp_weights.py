@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks that link bandwidth evens out the load on the Pods of a Service with externalTrafficPolicy Local."""
-from __future__ import annotations
 
 import time
 

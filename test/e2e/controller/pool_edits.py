@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Edits pools and Services, and waits until the controller has followed. The tests of former IPs and of `reclaim` share these steps."""
-from __future__ import annotations
 
 import ipaddress
 import subprocess

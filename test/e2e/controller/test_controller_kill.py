@@ -3,7 +3,6 @@
 twice, and in the end no Service may be pending while an IP is free for it.
 
 CTL_SEED repeats a run's random choices; CTL_KILLS sets the number of kills."""
-from __future__ import annotations
 
 import os
 import random

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests leader election between two controller replicas. However the old leader fails, no IP may be allocated twice or taken away."""
-from __future__ import annotations
 
 import random
 import time

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests which IPs the controller does not allocate, and what it reports in conditions, printer columns and metrics."""
-from __future__ import annotations
 
 import base64
 import ipaddress

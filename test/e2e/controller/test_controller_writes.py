@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Counts the controller's writes in the audit log: one per change, none without a change, and a decreasing rate when another writer keeps
 reverting them."""
-from __future__ import annotations
 
 import contextlib
 import threading

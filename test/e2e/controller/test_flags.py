@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks that the programs accept the command lines of MetalLB 0.14 to 0.16, and that any other flag is a usage error."""
-from __future__ import annotations
 
 import pytest
 

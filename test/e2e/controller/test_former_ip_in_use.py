@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """A device takes an IP while the Service that had it is not of type LoadBalancer. The speakers find that when the Service returns."""
-from __future__ import annotations
 
 from test.e2e.controller.pool_edits import FORMER_IPS, SERVICES, conditions
 from test.e2e.failover.test_failover_conflicts import Overlap

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Makes mistakes that cost Services their IPs, and undoes them. Former IPs only break ties."""
-from __future__ import annotations
 
 import json
 import re

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Stores many invalid objects before the controller starts. Each object must report its own error and must not affect the others."""
-from __future__ import annotations
 
 import copy
 import time

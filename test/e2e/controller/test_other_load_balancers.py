@@ -3,7 +3,6 @@
 Services that belong to the other load balancer.
 
 Both are simulated by their known writes under their own field manager names. They poll every 20 ms, more often than the real ones."""
-from __future__ import annotations
 
 import contextlib
 import threading

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Splits and replaces pools in several steps, as GitOps tools and kubectl do, while a client queries the IP. The webhooks are enabled."""
-from __future__ import annotations
 
 import json
 import time

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that Services get their IPs back from a backup, as Velero and kubectl make it, and that other writers leave the record intact."""
-from __future__ import annotations
 
 import json
 import random

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests the main path end to end: a Service gets an IP, one node announces the IP, clients connect, and the Service is deleted."""
-from __future__ import annotations
 
 import ipaddress
 import json

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that no tenant's objects and no request take the programs past the memory limits of docs/operate.md, or cost others an IP."""
-from __future__ import annotations
 
 import contextlib
 import http.client

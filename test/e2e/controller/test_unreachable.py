@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Compares what the Announced condition, the events and `why` say about a Service with what a client finds."""
-from __future__ import annotations
 
 from typing import Any
 

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests the webhooks through a real API server: denials, warnings, conversion, and the creation and renewal of certificates, including with
 two controllers."""
-from __future__ import annotations
 
 import base64
 import json

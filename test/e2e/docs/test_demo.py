@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks that the demo runs to completion, and that its instructions for using and ending a kept cluster work."""
-from __future__ import annotations
 
 import re
 import subprocess

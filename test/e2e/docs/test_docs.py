@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks the examples in the docs: a real API server and the webhooks accept every object without a surprising warning, the chart has every
 value, and every flag exists. test/lab/doc_commands.py says which tests run the other commands."""
-from __future__ import annotations
 
 import re
 from collections.abc import Iterator

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A shell goes on after a failed command, and a pipe hides a failure. These tests paste each block of the manual in which a command that
 deletes or replaces something follows another. Each earlier call of helm, kubectl and git fails in turn, and nothing may be lost."""
-from __future__ import annotations
 
 import contextlib
 import json

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks the conditions without which a GitOps step deletes pools or stalls, in the manual and in the output of the commands.
 test/migrate follows those steps on a cluster."""
-from __future__ import annotations
 
 import subprocess
 

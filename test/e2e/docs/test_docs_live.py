@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs the documented commands against a live cluster. For a console block, the output must match the documented lines in order. Ages,
 versions, node numbers and generated names may differ, and "..." matches any lines. Commands in scripts and in running text must succeed."""
-from __future__ import annotations
 
 import json
 import re

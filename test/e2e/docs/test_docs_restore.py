@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Follows the manual's backup in one cluster, and its restore in a new one with another Service range. Both have Calico's CRD of
 BGPPeers, and a garbage collector. Each application's own tool creates its Service, and upgrades it after the restore."""
-from __future__ import annotations
 
 import json
 import subprocess

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks the manual without a cluster: links resolve, the flag reference is current, and the references agree with the code."""
-from __future__ import annotations
 
 import re
 import runpy

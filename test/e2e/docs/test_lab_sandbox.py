@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests the lab itself: a run leaves nothing behind however it ends, and concurrent runs are isolated."""
-from __future__ import annotations
 
 import os
 import signal

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests metrics with a real Prometheus configured from the chart: names, values, alerts, dashboard queries, scrape authorization,
 certificates, and misbehaving clients."""
-from __future__ import annotations
 
 import json
 import re

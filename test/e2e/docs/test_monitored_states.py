@@ -3,7 +3,6 @@
 cluster fires no alert, and no panel looks healthy during the outage that it is about.
 
 Each test has a cluster of its own, because some alerts outlast their cause."""
-from __future__ import annotations
 
 import re
 import time

@@ -5,7 +5,6 @@ The faults: a node loses power or a link; a speaker is killed, frozen, shut down
 Meanwhile an observer sends ARP/NDP requests every few milliseconds, and a client opens connections, streams datagrams and keeps one
 connection open. The tests assert which nodes reply, and generous time limits. `make bench` measures the real figures, and
 the other test_failover_*.py files assert the exact limits."""
-from __future__ import annotations
 
 import contextlib
 import ipaddress

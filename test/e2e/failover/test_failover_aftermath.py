@@ -4,7 +4,6 @@ scenario tests watch for a second, which shows no harm that needs one of the ker
 
 The Pod network is a tunnel. With the routed one, a node sends each translated packet back out of the same interface, and the Redirects for
 those use up the kernel's rate limit for the client."""
-from __future__ import annotations
 
 import time
 from collections.abc import Callable

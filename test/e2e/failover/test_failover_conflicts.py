@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Exactly one host must answer for an IP: at its first use, when something else on the network answers too, and when the speakers cannot
 hear each other. test/lab/situations.py and test/lab/lan.py describe each network. The controller skips a new IP that another host uses."""
-from __future__ import annotations
 
 import itertools
 import json

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Situations in which the election must offer another node, or only one: shared IPs, taints, a node's own address, and no memberlist."""
-from __future__ import annotations
 
 import time
 

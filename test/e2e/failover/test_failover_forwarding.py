@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The forwarding check: an owner whose speaker runs but whose node does not forward must lose its IPs, with kube-proxy in nftables and in
 iptables mode. test/lab/situations.py describes each fault. The check must send nothing to a port that is exempt from it."""
-from __future__ import annotations
 
 import time
 from collections.abc import Callable

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Faults that must move an IP exactly once, and the flags that control when. test/lab/situations.py describes each fault. Tests that
 need the same lab are adjacent, so that they share it. FAILOVER_ROUNDS sets the number of power losses."""
-from __future__ import annotations
 
 import os
 import time

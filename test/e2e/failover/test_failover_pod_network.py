@@ -1,11 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Failover with a Pod network like Calico's (test/lab/vxlan.py): its policies, its devices and its updates. POLICY_S sets for how many
 seconds a policy must move nothing."""
-from __future__ import annotations
 
 import os
 import time
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 import pytest
 import yaml
@@ -120,7 +119,7 @@ def set_calico_up(s: Scenario) -> None:
 
 
 def set_network_unavailable(s: Scenario, status: str, reason: str, message: str, since_s: float) -> None:
-    at = datetime.fromtimestamp(time.time() - since_s, timezone.utc).strftime("%Y-%m-%dT%H:%M:%SZ")
+    at = datetime.fromtimestamp(time.time() - since_s, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
     s.lab.api.patch(f"{s.owner.path()}/status", {"status": {"conditions": [
         {"type": "NetworkUnavailable", "status": status, "reason": reason, "message": message, "lastTransitionTime": at}]}}, STRATEGIC)
 

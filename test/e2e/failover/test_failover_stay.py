@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Faults that must not move an IP, because its node keeps serving. Every move resets the established connections. Also tests the traffic
 between speakers at rest. test/lab/situations.py describes each fault."""
-from __future__ import annotations
 
 import time
 from collections.abc import Callable

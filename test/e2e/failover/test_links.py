@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Faults of links, switches and routers. Tests that need the same lab are adjacent, so that they share it."""
-from __future__ import annotations
 
 import time
 from collections.abc import Callable

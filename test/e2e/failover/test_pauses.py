@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """A node that has returned from a pause gets MetalLB's time before a takeover, and the operator is told. No other fault has that effect."""
-from __future__ import annotations
 
 import time
 from collections.abc import Callable

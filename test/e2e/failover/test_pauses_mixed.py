@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Release 1.6.0 does not know the flags for a node that has paused. A cluster in which some nodes run it must fail over all the same. Its
 speaker is built from Git history, so these tests need a full clone."""
-from __future__ import annotations
 
 import subprocess
 from pathlib import Path

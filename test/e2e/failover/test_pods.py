@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Faults of a Service's Pods and of kube-proxy. A Pod that does not answer says nothing about its node."""
-from __future__ import annotations
 
 import time
 

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Speakers that stop or hang. An IP stays without its speaker only if Kubernetes is replacing that speaker."""
-from __future__ import annotations
 
 import signal
 import time

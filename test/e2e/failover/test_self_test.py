@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The self-test warns about an owner that is not on the IP's LAN, but not about one behind a bridge that translates MAC addresses. Its
 requests redirect no address."""
-from __future__ import annotations
 
 import socket
 import time

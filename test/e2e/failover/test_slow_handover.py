@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests a handover between two speakers that get the CPU only in turn, as on a busy machine."""
-from __future__ import annotations
 
 import signal
 import time

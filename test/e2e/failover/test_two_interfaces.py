@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Each node has two interfaces on the LAN, with addresses in the pool's subnet. eth0 has the node's IP, and a lower index than eth2."""
-from __future__ import annotations
 
 import time
 

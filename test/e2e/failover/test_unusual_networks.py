@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """In these networks the speakers' own checks fail although clients are served. With the default settings, no IP may move, and no alarm may
 be raised. Rules on the switch imitate what each network does to the checks' frames."""
-from __future__ import annotations
 
 import ipaddress
 import time

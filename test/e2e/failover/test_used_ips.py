@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Whoever had an IP first keeps it. The speakers defend an IP that the cluster has used, even after a pause, and never take one that
 another host had before."""
-from __future__ import annotations
 
 import time
 from collections.abc import Callable

@@ -4,7 +4,6 @@ run for a while, what they write (certificates, CA bundles, statuses, annotation
 must.
 
 The webhooks are enabled. GITOPS_SECONDS is how long the programs run before the comparison (default 60)."""
-from __future__ import annotations
 
 import base64
 import json

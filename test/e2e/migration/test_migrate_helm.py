@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Upgrades an upstream MetalLB release, including its runtime state, with `helm upgrade` and returns with `helm rollback`. No Service may
 get a different IP, node port or cluster IP. The commands are those of docs/migrate-by-hand.md."""
-from __future__ import annotations
 
 import base64
 import copy

@@ -3,7 +3,6 @@
 all. The upstream speakers are simulated by Go memberlist, MetalLB's election and an ARP responder.
 
 MIGRATE_ROUNDS is the number of round trips (default 1)."""
-from __future__ import annotations
 
 import os
 import time

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks the upgrade from the previous release and the rollback to it, and that the data of each earlier format still opens. The earlier
 programs are built from Git history, so these tests need a full clone."""
-from __future__ import annotations
 
 import functools
 import json

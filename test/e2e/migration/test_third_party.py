@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests with real third-party programs: ExternalDNS, which publishes the allocated IPs, and HAProxy on a LAN host, which uses a Service IP
 as a health-checked backend."""
-from __future__ import annotations
 
 import json
 import threading

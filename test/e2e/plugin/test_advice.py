@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Compares what the plugin predicts and advises with what the controller does and reports."""
-from __future__ import annotations
 
 import json
 import re

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests `kubectl metallb` against a live cluster: the first line of `why` names each injected fault, the output matches golden text after
 normalization, and errors are clear."""
-from __future__ import annotations
 
 import json
 import os

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that the plugin treats proxies, certificates and credential plugins as kubectl does. Each test runs twice: with the minimal
 libcurl of the releases, and with the system's, which `make plugin` links on a user's machine."""
-from __future__ import annotations
 
 import base64
 import contextlib

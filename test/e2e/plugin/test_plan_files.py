@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Compares `plan` with `kubectl apply --dry-run=server`, on valid objects and on copies with one mistake of indentation or spelling."""
-from __future__ import annotations
 
 import itertools
 import re

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Undoes mistakes with `kubectl metallb reclaim`."""
-from __future__ import annotations
 
 import json
 import os

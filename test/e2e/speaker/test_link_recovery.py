@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Takes links down, deletes them and restores them under a running speaker. The API server is reached over a second link."""
-from __future__ import annotations
 
 import time
 

@@ -2,7 +2,6 @@
 """Checks the speaker's ARP and NDP against independent implementations: a client's kernel, arping, ndisc6 and tshark.
 
 One packet capture spans all tests of this file. The last test has tshark dissect every frame that the speakers sent."""
-from __future__ import annotations
 
 import ipaddress
 from collections.abc import Iterator

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests malformed frames, request floods and the pacing of many announcements. A single node announces all IPs, and refreshes them every
 second so that the refreshes can be observed."""
-from __future__ import annotations
 
 import json
 import os

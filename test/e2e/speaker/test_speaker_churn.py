@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """An observer queries every IP every few milliseconds while Services, endpoints and node labels change and speakers restart."""
-from __future__ import annotations
 
 import os
 import random

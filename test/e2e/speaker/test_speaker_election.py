@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests every rule that decides which node announces an IP, and the resulting ServiceL2Status objects, events and log lines."""
-from __future__ import annotations
 
 import ipaddress
 import json

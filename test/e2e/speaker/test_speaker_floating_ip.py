@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Imitates a provider that routes a floating IP to one machine. Each node has a /32 and can reach only its gateway, which is the host of
 the control plane. The tests change the gateway's route, as a user's tool would through the provider's API."""
-from __future__ import annotations
 
 import shutil
 import subprocess

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Adds, removes and changes a node's interfaces, including several on one segment. For IPv4 and IPv6, exactly one interface must reply, and
 a change must be announced immediately. The lab has one node, which reaches the API server over a separate LAN."""
-from __future__ import annotations
 
 import contextlib
 import ipaddress

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests the speakers' node report, and the self-test in which speakers probe the LAN for each other's IPs."""
-from __future__ import annotations
 
 import json
 from typing import Any

@@ -4,7 +4,6 @@ and the API server's return must cause no visible change.
 
 With memberlist, peers would take over and the state file would not matter. So memberlist is disabled, except in the last test, which kills
 all speakers."""
-from __future__ import annotations
 
 import json
 from collections.abc import Iterator

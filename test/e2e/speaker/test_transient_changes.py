@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks that brief disturbances move no IP: momentarily empty EndpointSlices, recreated Node objects, and restarts of the API server or of
 the speakers. During each test a client queries the IPs every 5 ms and records which MACs reply."""
-from __future__ import annotations
 
 import time
 from typing import Any

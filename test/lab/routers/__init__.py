@@ -11,7 +11,6 @@
     router.connections(ip, 60)                          # {"web1": 22, "web2": 17, "web3": 21}
 
 `test/deps` unpacks "bird", `--all` and `--kernel` add "frr", and `--bgp` adds the others."""
-from __future__ import annotations
 
 from test.lab.lab import Lab
 from test.lab.routers.bird import Bird

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """BIRD 2 and 3. Each neighbor is a protocol with the neighbor's name. Commands go straight to the control socket."""
-from __future__ import annotations
 
 import re
 from collections.abc import Iterator

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Reads and watches the routes that a router has installed in its kernel. rtnetlink is cheaper to poll than `ip`."""
-from __future__ import annotations
 
 import ipaddress
 import select

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """FRR: zebra, bgpd and, when needed, bfdd. Commands go straight to a daemon's socket, as those of vtysh do."""
-from __future__ import annotations
 
 import json
 from collections.abc import Iterator

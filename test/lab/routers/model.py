@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """The settings and the state of a router, in a form that does not depend on its software."""
-from __future__ import annotations
 
 import ipaddress
 from dataclasses import dataclass

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """OpenBGPD, for basic sessions. It installs no routes, and its paths have only the next hop and the AS path."""
-from __future__ import annotations
 
 import json
 from collections.abc import Iterator

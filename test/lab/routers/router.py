@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """The interface of all routers. Results are keyed by the neighbor's name, such as "node1". A prefix may be given as a bare IP."""
-from __future__ import annotations
 
 import abc
 import pathlib

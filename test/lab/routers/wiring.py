@@ -4,7 +4,6 @@
     nodes --- LAN --- eth0 10.4.0.(200+N)  router  eth1 10.8.N.1 --- eth0 10.8.N.100  client
 
 IPv6 uses fd00:10:4::(200+N) and fd00:10:8:N::/64."""
-from __future__ import annotations
 
 import ipaddress
 from dataclasses import dataclass
