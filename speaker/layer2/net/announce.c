@@ -487,9 +487,13 @@ static uint64_t spread_ms(const struct announce *a, const struct announce_job *j
 
 static void finish_phase(struct announce *a, struct announce_job *j, uint64_t now_ms)
 {
+        const bool completes_pair = j->secondary && j->phase == N_PHASES - 1;
+
         unschedule(a, j);
         j->phase_started = false;
-        if (j->phase < N_PHASES && ++j->phase == N_PHASES && j->secondary)
+        if (j->phase < N_PHASES)
+                j->phase++;
+        if (completes_pair)
                 /* The refresh interval depends on the frame count of all pairs, so add the count of the
                  * primary job, which precedes this job in the array. */
                 j->frames += (j - 1)->frames;
