@@ -184,10 +184,12 @@ static int cmd_join(struct program *p, char *args)
 {
         char *rest = args, *token;
 
-        while ((token = strsep(&rest, " ")))
-                if (*token && p->n_peers < ARRAY_LEN(p->peers) &&
-                        parse_addr(&p->peers[p->n_peers++], token) < 0)
+        while (p->n_peers < ARRAY_LEN(p->peers) && (token = strsep(&rest, " "))) {
+                if (!*token)
+                        continue;
+                if (parse_addr(&p->peers[p->n_peers++], token) < 0)
                         return -EINVAL;
+        }
         return memberlist_set_peers(p->ml, p->peers, p->n_peers);
 }
 

@@ -211,11 +211,12 @@ static void cmd_nodes(struct ipam_fixture *w, char *args)
         const char *arg;
 
         w->n_nodes = 0;
-        while ((arg = strsep(&args, " ")))
-                if (*arg)
-                        ck_assert_msg(w->n_nodes < IPAM_FIXTURE_NODES_MAX &&
-                                        ip_parse(&w->nodes[w->n_nodes++], arg) == 0,
-                                "no address: %s", arg);
+        while ((arg = strsep(&args, " "))) {
+                if (!*arg)
+                        continue;
+                ck_assert_uint_lt(w->n_nodes, IPAM_FIXTURE_NODES_MAX);
+                ck_assert_msg(ip_parse(&w->nodes[w->n_nodes++], arg) == 0, "no address: %s", arg);
+        }
         ipam_set_nodes(w->m, w->nodes, w->n_nodes);
 }
 

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/rng.h"
 
 #define IFINDEX        2
@@ -78,9 +79,9 @@ void failover_fixture_inject(struct failover_fixture *w, const struct failover_f
 
         if (w->n_queue == w->cap_queue) {
                 w->cap_queue = w->cap_queue ? w->cap_queue * 2 : 256;
-                w->queue = realloc(w->queue, w->cap_queue * sizeof(*w->queue));
+                w->queue = xreallocarray(w->queue, w->cap_queue, sizeof(*w->queue));
         }
-        assert(w->queue && (bytes || p->n == 0));
+        assert(bytes || p->n == 0);
         w->queue[w->n_queue] = *p;
         w->queue[w->n_queue++].bytes = bytes ? memcpy(bytes, p->bytes, p->n) : NULL;
 }
