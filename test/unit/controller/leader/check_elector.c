@@ -45,14 +45,19 @@ static int inject_fault(void *ctx, const struct fake_cluster_request *q)
         return s->fault;
 }
 
-static void fixture_init(struct fixture *s)
+static void fixture_init_with(struct fixture *s, const struct kube_limits *limits)
 {
         ck_assert_int_eq(log_set_level("none"), 0);
         *s = (struct fixture){ .n_open = 0 };
         ck_assert_int_eq(uv_loop_init(&s->loop), 0);
         s->api = fake_cluster_new(&s->loop);
         fake_cluster_set_fault(s->api, inject_fault, s);
-        s->k = connect_kube(&s->loop, fake_cluster_url(s->api), NULL, NULL);
+        s->k = connect_kube(&s->loop, fake_cluster_url(s->api), limits, NULL);
+}
+
+static void fixture_init(struct fixture *s)
+{
+        fixture_init_with(s, NULL);
 }
 
 static void on_a(void *ctx, bool leading)
@@ -198,6 +203,30 @@ TEST(leads_then_hands_over)
         ck_assert(fake_run_until(&s.loop, b_leads, &s));
         ck_assert_uint_le(uv_now(&s.loop) - began, 2000);
         ck_assert_uint_eq(s.changes, 2);
+        fixture_fini(&s);
+}
+
+static void count_response(void *ctx, UNUSED const struct kube_response *res)
+{
+        count_call(ctx);
+}
+
+TEST(lease_requests_wait_for_no_other_request)
+{
+        unsigned n_responses = 0;
+        const struct kube_call slow = {
+                .method = "GET", .path = "/api/v1/services", .on_done = count_response, .ctx = &n_responses
+        };
+        struct fixture s;
+
+        fixture_init_with(&s, &(struct kube_limits){ .max_in_flight = 1 });
+        s.fault = FAKE_CLUSTER_DELAY_REQUEST;
+        s.fault_resource = "services";
+        s.faults_left = 1;
+        ck_assert_int_eq(kube_send(s.k, NULL, &slow), 0);
+        s.a = start_elector(&s, "pod-a", on_a);
+        ck_assert(fake_run_until(&s.loop, a_leads, &s));
+        ck_assert_uint_eq(n_responses, 0);
         fixture_fini(&s);
 }
 
