@@ -63,7 +63,7 @@ struct kube {
         uv_timer_t dispatch_timer, timeout_timer;
         /* Time of the last byte received, or of the first request after an idle period. */
         uint64_t last_activity_ms;
-        /* The loop's time during the current slice of stream data, and the real time at which that slice began. */
+        /* The loop's time during the current time slice, and the real time at which that slice began. */
         uint64_t slice_loop_ms, slice_start_ns;
         uint64_t probe_sent_ms; /* Time at which the last liveness probe was sent. */
         uint64_t grace_start_ms; /* Start of the most recent LIVENESS_GRACE_MS period. */
@@ -130,7 +130,7 @@ static size_t on_header(char *bytes, size_t size, size_t n, void *ctx)
         return kube_request_receive_header(r, bytes, size * n);
 }
 
-/* The loop's time stands still until the loop runs again, which starts a new slice. */
+/* Each iteration of the loop gets a new time slice. uv_now() changes only between iterations. */
 static bool is_slice_over(struct kube *k)
 {
         const uint64_t now_ns = uv_hrtime();
