@@ -80,4 +80,5 @@ def test_from_1_6_0(release: Path, cluster: Cluster, routers: list[Router]) -> N
     steps.leave_to("e2e/docs/test_docs_gitops.py::test_flux_never_prunes_the_namespace", "With Flux")
     steps.leave_to("e2e/docs/test_docs_restore.py::test_services_without_a_record_get_their_ips_back", "copy them again")
     steps.leave_to("chart/test_programs.py::test_texts_that_both_refuse", "`--tls-cipher-suites`")
+    steps.leave_to("make/test_makefile.py::test_a_compiler_without_c23_is_named_before_anything_is_compiled", "older than 14")
     assert not steps.left
