@@ -9,19 +9,25 @@ import time
 from pathlib import Path
 
 SO_RCVBUFFORCE = 33
+SYS_PIDFD_OPEN = 434
+SYS_PIDFD_GETFD = 438
 
 _libc = ctypes.CDLL(None, use_errno=True)
 
 
+def _syscall(number: int, *arguments: int) -> int:
+    result = _libc.syscall(number, *arguments)
+    if result < 0:
+        error = ctypes.get_errno()
+        raise OSError(error, f"system call {number}: {os.strerror(error)}")
+    return int(result)
+
+
 def copy_fd(pid: int, fd: int) -> int:
-    """Duplicates another process's file descriptor into this process, with pidfd_getfd (which Python does not wrap)."""
-    handle = os.pidfd_open(pid)
+    """Duplicates another process's file descriptor into this process. A Python that was built for old kernels lacks os.pidfd_open."""
+    handle = _syscall(SYS_PIDFD_OPEN, pid, 0)
     try:
-        got = _libc.syscall(438, handle, fd, 0)
-        if got < 0:
-            number = ctypes.get_errno()
-            raise OSError(number, f"pidfd_getfd: {os.strerror(number)}")
-        return int(got)
+        return _syscall(SYS_PIDFD_GETFD, handle, fd, 0)
     finally:
         os.close(handle)
 
