@@ -2,15 +2,16 @@
 """Runs the scripts with a kubectl that gives fixed answers. The real Helm renders the chart."""
 
 import os
-import select
 import signal
 import subprocess
+import time
 from pathlib import Path
 
 import pytest
 import yaml
 
 from test.chart.chart import KUBE_VERSION, VERSION
+from test.lab import linux
 from test.lab.doc_commands import section
 from test.lab.lab import tool
 from test.lab.sandbox import ROOT
@@ -145,15 +146,13 @@ def test_ctrl_c_in_a_redirected_function_warns_of_privileged_pods(tmp_path: Path
 
 def ends(pid: int) -> bool:
     """Returns whether a process has ended, or is about to. Otherwise kills it."""
-    try:
-        process = os.pidfd_open(pid)
-    except ProcessLookupError:
-        return True
-    with os.fdopen(process) as ended:
-        if select.select([ended], [], [], 30)[0]:
-            return True
-        signal.pidfd_send_signal(process, signal.SIGKILL)
-        return False
+    started, deadline = linux.start_time(pid), time.monotonic() + 30
+    while started is not None and linux.start_time(pid) == started:
+        if time.monotonic() > deadline:
+            os.kill(pid, signal.SIGKILL)
+            return False
+        time.sleep(0.05)
+    return True
 
 
 def test_a_port_forward_ends_although_kubectl_is_a_wrapper(tmp_path: Path) -> None:
