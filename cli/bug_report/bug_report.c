@@ -223,7 +223,8 @@ static bool is_wanted(const struct snapshot *s, enum snapshot_kind kind, const s
         size_t ns_len = strlen(s->ns);
 
         switch (kind) {
-        case SNAP_SERVICE: /* --from requires at least one Service, and every cluster has default/kubernetes. */
+        /* --from requires at least one Service, and every cluster has default/kubernetes. */
+        case SNAP_SERVICE:
                 return service_of(o)->is_load_balancer || in_install_ns ||
                         strcmp(o->name, "kubernetes") == 0 ||
                         (service_of(o)->external_ips && service_of(o)->external_ips[0].family != IP_NONE);

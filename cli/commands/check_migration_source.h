@@ -12,7 +12,8 @@ struct migration_source {
         enum bgp_mode mode;
         bool is_0_14;
         const char *external_ns; /* The namespace of an FRR-K8s that was installed separately, or NULL. */
-        bool passes_secrets; /* With --frrk8s-secret-passthrough, the Secrets are in the namespace of FRR-K8s. */
+        /* With --frrk8s-secret-passthrough, the Secrets are in the namespace of FRR-K8s. */
+        bool passes_secrets;
 };
 
 /* The result borrows from @m. */

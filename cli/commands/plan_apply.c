@@ -129,7 +129,8 @@ static void index_ranges(struct ip_index *ranges, const struct snapshot *s)
                         ip_index_add(ranges, &pool_of(o)->ranges[i], o);
 }
 
-struct plan_apply_related { /* The stored pools that overlap @checked or its stored version, directly or transitively. */
+/* The stored pools that overlap @checked or its stored version, directly or transitively. */
+struct plan_apply_related {
         const struct plan_apply *apply;
         const struct snapshot_list *stored;
         const struct pool *checked;

@@ -33,7 +33,8 @@ struct bgppeer_source { /* Where a node finds one setting of the peer; see commo
         const char *key; /* Of the Node's label or annotation; otherwise "". */
 };
 
-struct bgppeer { /* An absent string is "", an absent address has the family IP_NONE, and an absent number is 0. */
+/* An absent string is "", an absent address has the family IP_NONE, and an absent number is 0. */
+struct bgppeer {
         struct object meta;
         uint32_t my_asn, peer_asn, local_asn;
         enum bgppeer_dynamic_asn dynamic_asn;

@@ -43,13 +43,13 @@ struct endpointslice {
         /* Set only for default/kubernetes, and only if that EndpointSlice has an endpoint and a port.
          * Otherwise NULL. */
         const struct endpointslice_api_servers *api_servers;
-        const struct endpointslice_ports
-                *ports; /* NULL unless endpointslice_decode_with_ports() has found some. */
+        /* NULL unless endpointslice_decode_with_ports() has found some. */
+        const struct endpointslice_ports *ports;
 };
 
 int endpointslice_decode(struct object **ret, const cJSON *json) MUST_CHECK;
-int endpointslice_decode_with_ports(
-        struct object **ret, const cJSON *json) MUST_CHECK; /* For the plugin's diagnosis. */
+/* For the plugin's diagnosis. */
+int endpointslice_decode_with_ports(struct object **ret, const cJSON *json) MUST_CHECK;
 static inline const struct endpointslice *endpointslice_of(const struct object *o)
 {
         return (const struct endpointslice *)o;

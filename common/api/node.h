@@ -17,7 +17,8 @@ struct node {
         bool ready; /* The Ready condition is "True". */
         bool unready; /* The Ready condition is present but not "True". */
         bool unschedulable; /* spec.unschedulable: the node is cordoned. */
-        bool is_being_removed; /* The Node is being deleted, or has a taint that announces the end of the machine. */
+        /* The Node is being deleted, or has a taint that announces the end of the machine. */
+        bool is_being_removed;
         bool excluded; /* The node has NODE_EXCLUDE_LABEL. */
         struct ip *addresses; /* The valid InternalIP and ExternalIP entries of status.addresses. */
         size_t n_addresses;

@@ -18,7 +18,8 @@ struct kv_digest { /* The hashes of a label's key and value. */
         uint32_t key, value;
 };
 
-enum kv_rest { /* Whether an object has labels that were not read, and what selector_matches() assumes of them. */
+/* Whether an object has labels that were not read, and what selector_matches() assumes of them. */
+enum kv_rest {
         KV_COMPLETE,
         KV_REST_FAILS,
         KV_REST_MATCHES,

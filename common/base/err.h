@@ -28,8 +28,8 @@ enum {
 struct buf;
 
 struct err { /* Must be initialized, usually with { 0 }. */
-        char text
-                [ERR_TEXT_MAX]; /* The start of the message. Always NUL-terminated; "" if no message was set. */
+        /* The start of the message. Always NUL-terminated; "" if no message was set. */
+        char text[ERR_TEXT_MAX];
         /* An optional buffer that grows to hold the whole message. A caller that shows the message to a user provides one
          * if the message may contain a path, because the advice comes last. */
         struct buf *whole;

@@ -55,7 +55,8 @@ struct bgpconf_input {
 enum bgpconf_state { /* From the least to the most serious. */
         BGPCONF_VALID,
         BGPCONF_PENDING, /* The Secret has not been read yet. This is not an error. */
-        BGPCONF_UNRESOLVED, /* An alias, a BFDProfile or a Secret that the object names is missing or unusable. */
+        /* An alias, a BFDProfile or a Secret that the object names is missing or unusable. */
+        BGPCONF_UNRESOLVED,
         BGPCONF_INVALID, /* The object is invalid by itself, or conflicts with another. */
 };
 
@@ -71,8 +72,8 @@ struct bgpconf_entry { /* One object of the input. */
         /* The version in effect: `latest`, or the last good version, or NULL. The fields below belong to it. */
         const struct object *active;
         struct {
-                const char *
-                        password; /* From the BGPPeer or its Secret; "" if there is none or it was not read. */
+                /* From the BGPPeer or its Secret; "" if there is none or it was not read. */
+                const char *password;
                 /* NULL without BFD, or if the profiles are unknown. Of the metadata, it has only the name. */
                 const struct bfdprofile *bfd;
                 bool is_secret_unread; /* Such a version is never kept as the last good one. */
@@ -111,8 +112,8 @@ struct bgpconf {
         size_t *n_refs; /* Outside the struct, so that a reader can hold a reference. */
 };
 
-struct bgpconf *bgpconf_new(
-        const struct bgpconf_input *in, const struct bgpconf *previous); /* @previous may be NULL. */
+/* @previous may be NULL. */
+struct bgpconf *bgpconf_new(const struct bgpconf_input *in, const struct bgpconf *previous);
 void bgpconf_ref(const struct bgpconf *conf);
 /* Frees @conf with its last reference; bgpconf_new() returns the first. Accepts NULL. Always returns NULL. */
 struct bgpconf *bgpconf_unref(const struct bgpconf *conf);

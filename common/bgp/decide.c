@@ -200,7 +200,8 @@ struct bgpconf_collector {
         const char *taint;
         bool is_node_selected;
         const struct bgpconf *origin; /* Of the last route. */
-        bool has_several_origins; /* What a new peer gets in a held pool must not withdraw what the others keep. */
+        /* What a new peer gets in a held pool must not withdraw what the others keep. */
+        bool has_several_origins;
 };
 
 static void collect_route(void *ctx, const struct bgpconf_offer *offer)

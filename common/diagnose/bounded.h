@@ -20,8 +20,8 @@
 #define BOUNDED_TEXT_MAX  ((size_t)16 << 20) /* A longer text is truncated. */
 
 bool bounded_is_full(const struct arena *a);
-int bounded_check(
-        const struct arena *a) MUST_CHECK; /* Returns ERR_TOO_BIG if the arena is full, otherwise 0. */
+/* Returns ERR_TOO_BIG if the arena is full, otherwise 0. */
+int bounded_check(const struct arena *a) MUST_CHECK;
 
 /* Like arena_printf() and arena_dup(), but these return "" if the arena is full. */
 const char *bounded_printf(struct arena *a, const char *fmt, ...) PRINTF_LIKE(2, 3);

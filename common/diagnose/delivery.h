@@ -21,8 +21,8 @@ struct delivery_address { /* One IP, and all Services that have it. */
         struct ip ip;
         struct delivery_service *services; /* Sorted by namespace and name. */
         size_t n_services;
-        struct str_list
-                bgp_nodes; /* The nodes that send a route for the IP, for any of the Services. Sorted. */
+        /* The nodes that send a route for the IP, for any of the Services. Sorted. */
+        struct str_list bgp_nodes;
 };
 
 /* Returns false if delivery_check() finds nothing for @s, whatever the endpoints are. */

@@ -12,7 +12,8 @@ struct diagnose_finding {
         const char *text; /* The problem and, after a full stop, the advice if there is any. */
         /* The Service's IP (its "claim") that the finding is about; NULL if it is not specific to one IP. */
         const struct model_claim *claim;
-        bool is_announced; /* The IP is announced in spite of this finding, which thus does not decide the condition. */
+        /* The IP is announced in spite of this finding, which thus does not decide the condition. */
+        bool is_announced;
 };
 
 struct diagnose_l2_result { /* What layer 2 does with one IP. */
@@ -29,7 +30,8 @@ enum diagnose_bgp_state {
         DIAGNOSE_BGP_FAMILY_NOT_CONFIGURED,
         DIAGNOSE_BGP_NO_SPEAKER,
         DIAGNOSE_BGP_OFF, /* The speaker's report has no member "bgp", as with --bgp=false. */
-        DIAGNOSE_BGP_RESTARTING, /* The speaker is expected back, and the router may keep its routes meanwhile. */
+        /* The speaker is expected back, and the router may keep its routes meanwhile. */
+        DIAGNOSE_BGP_RESTARTING,
         DIAGNOSE_BGP_CONNECTING,
         DIAGNOSE_BGP_SESSION_DOWN,
         DIAGNOSE_BGP_FAMILY_NOT_CARRIED,
@@ -47,7 +49,8 @@ struct diagnose_bgp_node {
 };
 
 struct diagnose_bgp_result { /* What BGP does with one IP. */
-        bool covers_pool; /* A BGPAdvertisement selects the pool, or may do so. If false, all fields are zero. */
+        /* A BGPAdvertisement selects the pool, or may do so. If false, all fields are zero. */
+        bool covers_pool;
         bool covers_service; /* Such an advertisement also selects the Service. */
         const struct bgpconf_entry *invalid_adv; /* An invalid advertisement of the pool, or NULL. */
         struct diagnose_bgp_node *nodes; /* One for each node; NULL if the configuration cannot be read. */
@@ -66,8 +69,8 @@ struct diagnose_address_result {
         struct announcement_nodes announcers; /* The nodes that announce the IP, as far as is known. */
         struct diagnose_l2_result l2;
         struct diagnose_bgp_result bgp;
-        bool uses_l2,
-                uses_bgp; /* The protocols that are diagnosed. Layer 2 is if no advertisement applies. */
+        /* The protocols that are diagnosed. Layer 2 is if no advertisement applies. */
+        bool uses_l2, uses_bgp;
 };
 
 #define DIAGNOSE_FINDINGS_MAX 16

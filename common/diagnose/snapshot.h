@@ -29,7 +29,8 @@ enum snapshot_kind {
         SNAP_BGPPEER, /* With spec.password, which only `plan` compares. */
         SNAP_BGPSTATUS,
         SNAP_FRRCONFIG, /* The metadata of the FRRConfigurations in all namespaces. */
-        SNAP_BGP_EXTRAS, /* The ConfigMap SNAPSHOT_BGP_EXTRAS in the install namespace, as struct snapshot_summary. */
+        /* The ConfigMap SNAPSHOT_BGP_EXTRAS in the install namespace, as struct snapshot_summary. */
+        SNAP_BGP_EXTRAS,
         SNAP_STATUS_MANAGER, /* The field manager of each Service's status, as struct snapshot_summary. */
         SNAP_KINDS
 };

@@ -15,8 +15,8 @@ struct cluster_entry { /* An L2Advertisement. */
         /* Reference to the last valid version if the object is now invalid or deleted; otherwise NULL. */
         struct object *last_valid;
         const struct object *effective; /* The version in effect: last_valid if set, otherwise latest. */
-        uint64_t
-                expires_ms; /* Time at which a deleted object stops being used; 0 if the object still exists. */
+        /* Time at which a deleted object stops being used; 0 if the object still exists. */
+        uint64_t expires_ms;
         char name[];
 };
 
@@ -25,7 +25,8 @@ struct cluster {
         const struct members *members;
         uint32_t grace_ms;
         struct cluster_entry *l2advs;
-        bool has_deleted; /* If false, no entry has expires_ms set, which saves a walk in each iteration of the loop. */
+        /* If false, no entry has expires_ms set, which saves a walk in each iteration of the loop. */
+        bool has_deleted;
         bool changed; /* The L2Advertisements or the members differ from the tables. */
         uint64_t version, state_version; /* Of the inventory from which the tables were built. */
         bool avoids_taints; /* An L2Advertisement in the tables does. */

@@ -29,7 +29,8 @@
 #define CONFLICT_SKEW_S      10 /* Tolerated difference between the clocks of two nodes. */
 #define CONFLICT_TRIES       8 /* Maximum number of addresses of one family that a Service tries. */
 
-struct conflict_report { /* A speaker found that a host outside the cluster uses an IP that no node has owned. */
+/* A speaker found that a host outside the cluster uses an IP that no node has owned. */
+struct conflict_report {
         struct ip ip;
         char mac[MAC_TEXT_MAX];
         int64_t since_s; /* Unix time of the host's first reply. */

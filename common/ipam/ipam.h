@@ -247,8 +247,8 @@ const char *ipam_rejection_label(const struct ipam_rejection_list *list);
 /* Returns a static sentence, without a final period, that says how to resolve the first rejection, which is
  * the one closest to success. Returns NULL if the list is empty or the rejection ends within moments. */
 const char *ipam_rejection_fix(const struct ipam_rejection_list *list);
-const char *ipam_full_pool_fix(
-        const struct ipam_rejection_list *list); /* Likewise, for a pool without a free address. */
+/* Likewise, for a pool without a free address. */
+const char *ipam_full_pool_fix(const struct ipam_rejection_list *list);
 #define IPAM_REUSE_DELAY_FIX \
         "Wait for the cool-down to end, or shorten it with the Helm value controller.reuseDelay"
 

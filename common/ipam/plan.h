@@ -50,7 +50,8 @@ struct plan_conf {
         bool follows_status;
         bool has_had_record; /* For plan_service(): this process has seen the Service with its record. */
         bool omits_records; /* --record-ips is false. */
-        bool is_reclaim_overdue; /* For plan_service(): plan.keeps_reclaim has been set for PLAN_RECLAIM_WAIT_MS. */
+        /* For plan_service(): plan.keeps_reclaim has been set for PLAN_RECLAIM_WAIT_MS. */
+        bool is_reclaim_overdue;
 };
 
 struct plan_input {
@@ -110,7 +111,8 @@ struct plan {
 
         bool needs_write; /* At least one of @ingress_differs, @pool_differs and @condition_differs is set. */
         bool ingress_differs, pool_differs, condition_differs;
-        bool ingress_works; /* The stored ingress list has the right IPs and ipMode, even if it differs otherwise. */
+        /* The stored ingress list has the right IPs and ipMode, even if it differs otherwise. */
+        bool ingress_works;
         /* The complete desired ingress list; see service.h for the fields. */
         const struct service_ingress *ingress;
         size_t n_ingress;

@@ -17,7 +17,8 @@ enum request_error {
         REQUEST_BAD_IPS, /* The requested addresses cannot be parsed. The Service keeps its addresses. */
         /* The requested addresses do not match the Service's families. The Service keeps its addresses. */
         REQUEST_BAD_FAMILY,
-        REQUEST_NEEDS_DUAL_STACK, /* Likewise, because two addresses are requested with the policy SingleStack. */
+        /* Likewise, because two addresses are requested with the policy SingleStack. */
+        REQUEST_NEEDS_DUAL_STACK,
 };
 
 /* Records the last IPs of a Service, separated by a comma, so that a backup without the status has them. This is a

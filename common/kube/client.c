@@ -751,8 +751,8 @@ int kube_send(struct kube *k, struct kube_request **ret, const struct kube_call 
         struct kube_request *r;
 
         assert(!call->stream || call->on_data);
-        assert(!call->stream ||
-                !call->separate_connection); /* Nothing would detect that the stream is dead. */
+        /* Nothing would detect that the stream is dead. */
+        assert(!call->stream || !call->separate_connection);
         if (k->closer.closing)
                 return -ECANCELED;
         if (!call->stream && k->n_waiting >= k->limits.max_queued)

@@ -23,9 +23,11 @@
  * through them every few seconds, and each change of the report is a write. */
 enum nodereport_session_state {
         NODEREPORT_SESSION_ESTABLISHED,
-        NODEREPORT_SESSION_CONNECTING, /* No attempt has ended since the speaker started or the peer changed. */
+        /* No attempt has ended since the speaker started or the peer changed. */
+        NODEREPORT_SESSION_CONNECTING,
         NODEREPORT_SESSION_DOWN, /* An attempt or the session has failed, and the speaker keeps trying. */
-        NODEREPORT_SESSION_IGNORED, /* The speaker does not try, for example because the BGPPeer is invalid. */
+        /* The speaker does not try, for example because the BGPPeer is invalid. */
+        NODEREPORT_SESSION_IGNORED,
         NODEREPORT_N_SESSION_STATES
 };
 
@@ -61,7 +63,8 @@ struct nodereport_bgp {
          * --bgp=false or because it writes a format before 4. The report then has no member "bgp". */
         const char *mode;
         bool is_starting; /* The speaker still waits for its first lists, so sessions may be missing. */
-        bool lacks_statuses; /* The speaker cannot write ServiceBGPStatuses, so their absence means nothing. */
+        /* The speaker cannot write ServiceBGPStatuses, so their absence means nothing. */
+        bool lacks_statuses;
         /* The speaker is not Ready yet, and the node had a session before this speaker, or may have had. */
         bool expects_session;
         bool pauses_rollout; /* The speaker works, but stays unready. The first problem says why. */
@@ -70,7 +73,8 @@ struct nodereport_bgp {
         size_t n_problems;
         struct nodereport_session *sessions;
         size_t n_sessions;
-        size_t n_omitted; /* Sessions that did not fit into a decoded report. The encoder ignores this field. */
+        /* Sessions that did not fit into a decoded report. The encoder ignores this field. */
+        size_t n_omitted;
 };
 
 const char *nodereport_session_state_name(enum nodereport_session_state state);

@@ -10,8 +10,8 @@ struct announced_status;
 struct announced_job { /* An element of the queue (queue.c). Zero-initialize before use. */
         struct tree_node node;
         uint64_t due_ms;
-        void (*run)(
-                struct announced_status *a, struct announced_job *job); /* NULL unless the job is queued. */
+        /* NULL unless the job is queued. */
+        void (*run)(struct announced_status *a, struct announced_job *job);
 };
 
 struct announced_objects { /* The objects are borrowed from an informer, and have no order. */
@@ -70,14 +70,14 @@ static inline struct announced_entry *announced_entry_at(struct tree_node *n) /*
         for (struct announced_entry *entry = announced_entry_at(tree_first(index)); entry; \
                 entry = announced_entry_at(tree_next(&entry->node)))
 
-struct announced_entry *announced_entry_find(
-        const struct tree *index, const char *ns, const char *name); /* Or NULL. */
-struct announced_entry *announced_entry_get(
-        struct tree *index, const char *ns, const char *name); /* May create it. */
+/* Returns NULL if there is no such entry. */
+struct announced_entry *announced_entry_find(const struct tree *index, const char *ns, const char *name);
+/* Creates the entry if there is none. */
+struct announced_entry *announced_entry_get(struct tree *index, const char *ns, const char *name);
 /* None of the entry's jobs and events may be queued. */
 void announced_entry_free(struct tree *index, struct announced_entry *entry);
-int announced_entry_compare(
-        struct announced_entry *x, struct announced_entry *y); /* By namespace and name. */
+/* By namespace and name. */
+int announced_entry_compare(struct announced_entry *x, struct announced_entry *y);
 
 void announced_objects_add(struct announced_objects *l, const struct object *o);
 void announced_objects_remove(struct announced_objects *l, const struct object *o); /* @o must be in @l. */

@@ -32,8 +32,8 @@ struct announced_rounds {
         bool has_changed; /* At least one diagnosis has changed in this round. */
         uint64_t started_ms;
         uint64_t not_before_ms; /* The rate limit: no round starts before this time. */
-        uint64_t
-                stale_due_ms; /* When the first grace period of a stale entry ends; UINT64_MAX if there is none. */
+        /* When the first grace period of a stale entry ends; UINT64_MAX if there is none. */
+        uint64_t stale_due_ms;
         uint64_t resync_due_ms, resync_interval_ms; /* When a round is due although no entry is stale. */
         /* The grace period if a BGP speaker may only be restarting, because routers keep its routes for this long. The value
          * outlives the node reports, which are deleted with their Pods. */
@@ -46,7 +46,8 @@ struct announced_l2_statuses {
         struct informer *inf; /* NULL while the resource is not served or listing is denied. */
         struct permission_state permission;
         struct announced_job reopen;
-        bool is_unavailable; /* RBAC denies the list, the CRD is not installed, or the speakers are disabled. */
+        /* RBAC denies the list, the CRD is not installed, or the speakers are disabled. */
+        bool is_unavailable;
         uint64_t synced_ms; /* 0 until the first list is complete. */
         void (*on_settled)(struct announced_status *a); /* The first list has arrived, or none will. */
 };
@@ -162,7 +163,8 @@ void announced_delivery_mark_dirty(struct announced_status *a, struct announced_
 
 struct announced_delivery_result {
         const char *reason, *message; /* From delivery_check(); NULL if no problem is known. */
-        bool is_pending; /* The stored condition reports a problem, which is neither confirmed nor refuted yet. */
+        /* The stored condition reports a problem, which is neither confirmed nor refuted yet. */
+        bool is_pending;
 };
 /* The strings are valid until the next update, or until the caller returns to the event loop. */
 struct announced_delivery_result announced_delivery_get(const struct announced_entry *entry);
@@ -191,10 +193,10 @@ bool announced_is_uncovered(
 int announced_l2_statuses_open(struct announced_status *a) MUST_CHECK;
 /* Recomputes whether the Service is announced. Returns true if its announcers have changed. */
 bool announced_refresh(struct announced_status *a, struct announced_entry *entry);
-void announced_refresh_bgp(
-        struct announced_status *a, struct announced_entry *entry); /* Also notifies of a change. */
-void announced_release(
-        struct announced_status *a, struct announced_entry *entry); /* Frees it if it is unused. */
+/* Also notifies of a change. */
+void announced_refresh_bgp(struct announced_status *a, struct announced_entry *entry);
+/* Frees it if it is unused. */
+void announced_release(struct announced_status *a, struct announced_entry *entry);
 
 /* ---- record.c: the record of used IPs ---- */
 

@@ -78,7 +78,8 @@ static void on_bgp_statuses_changed(struct announced_status *a, struct announced
                 return;
         a->last_status_ms = announced_now(a);
         announced_refresh_bgp(a, entry);
-        if (entry->is_unannounced) /* The cause may have changed, for example from missing endpoints to a session. */
+        /* The cause may have changed, for example from missing endpoints to a session. */
+        if (entry->is_unannounced)
                 announced_rounds_resync(a, false);
 }
 

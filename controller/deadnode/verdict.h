@@ -44,10 +44,11 @@ struct dead_evidence {
         uint64_t now_ms;
         bool is_ready; /* The Node exists and is Ready. */
         size_t n_nodes;
-        size_t n_silent; /* Nodes that at least one speaker reports or that are not Ready, including this one. */
+        /* Nodes that at least one speaker reports or that are not Ready, including this one. */
+        size_t n_silent;
         bool is_silent; /* From DEAD_HAS_PROBES: the node answers none of the controller's probes. */
-        uint64_t
-                lease_revision; /* From DEAD_HAS_LEASE: the revision of the node's Lease; 0 if it has none. */
+        /* From DEAD_HAS_LEASE: the revision of the node's Lease; 0 if it has none. */
+        uint64_t lease_revision;
 };
 
 enum dead_verdict {

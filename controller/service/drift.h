@@ -10,8 +10,8 @@
 enum drift_part { DRIFT_INGRESS, DRIFT_POOL, DRIFT_ALLOCATED, DRIFT_ANNOUNCED, DRIFT_N_PARTS };
 
 struct drift_write { /* Describes one write. A set of parts has the bit 1 << part for each member. */
-        uint32_t content
-                [DRIFT_N_PARTS]; /* Hash of each part after the write; 0 if the write leaves it alone. */
+        /* Hash of each part after the write; 0 if the write leaves it alone. */
+        uint32_t content[DRIFT_N_PARTS];
         uint8_t reverted; /* The parts that the write restores after another client has reverted them. */
 };
 

@@ -11,8 +11,8 @@ struct pending_events;
  * ClearAssignment event is carried over, because later plans no longer know that an address was taken away. */
 struct pending_events *pending_events_new(const struct pending_events *old, const char *ns, const char *name,
         const char *uid, const struct plan *p);
-struct pending_events *pending_events_free(
-        struct pending_events *pending); /* Accepts NULL. Always returns NULL. */
+/* Accepts NULL. Always returns NULL. */
+struct pending_events *pending_events_free(struct pending_events *pending);
 /* Records the events. Does nothing if @pending is NULL. */
 void pending_events_record(const struct pending_events *pending, struct events *events);
 /* Writes the log entries of the plan for @service ("namespace/name"). */

@@ -16,8 +16,8 @@ struct bgp_cache_conf {
         const char *ns;
         bool is_disabled; /* Nothing is watched, and every list is unknown. */
         void (*on_config_changed)(void *ctx); /* An object was created or deleted, or its spec has changed. */
-        void (*on_lists_changed)(
-                void *ctx); /* A list has become known, or has turned out to be unavailable. */
+        /* A list has become known, or has turned out to be unavailable. */
+        void (*on_lists_changed)(void *ctx);
         /* Reports a ServiceBGPStatus as informer_conf.on_change does, also during the first list. */
         void (*on_status_changed)(void *ctx, const struct object *old, const struct object *o);
         void *ctx;

@@ -39,7 +39,8 @@ struct pool_status {
         LIST_HEAD(, pool_status_entry) awaited;
         size_t n_invalid;
         uint64_t version; /* For ipam_each_changed_pool(). */
-        bool errors_changed; /* on_errors_changed() is due. The first update calls it even if there are no pools. */
+        /* on_errors_changed() is due. The first update calls it even if there are no pools. */
+        bool errors_changed;
         struct closer closer;
 };
 

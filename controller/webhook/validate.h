@@ -64,7 +64,8 @@ enum webhook_kind {
 struct webhook_object_list { /* The objects of one kind, borrowed and in any order. */
         const struct object *const *v;
         size_t n;
-        bool known; /* If false, the rules and warnings that need this kind are skipped, except for a protected pool. */
+        /* If false, the rules and warnings that need this kind are skipped, except for a protected pool. */
+        bool known;
 };
 
 /* The cluster state that a review is validated against. All pointers are borrowed. */

@@ -30,7 +30,8 @@ struct control_host { /* What the control loop lends to an announcer. Valid unti
         struct node_reporter *node_reporter;
 };
 
-struct control_readiness { /* An announcer's part of the readiness message. The strings are borrowed, or NULL. */
+/* An announcer's part of the readiness message. The strings are borrowed, or NULL. */
+struct control_readiness {
         bool is_ready;
         const char *awaited; /* Completes "waiting for the first list of". */
         const char *activity; /* What the announcer does until it is ready. */
@@ -54,8 +55,8 @@ struct control_announcer_ops { /* @self is control_announcer.self. */
         /* Optional. Begins a batch, with an up-to-date inventory. A call of view_present_all() or
          * control_config_changed() takes effect in this batch. */
         void (*prepare)(void *self);
-        void (*update)(
-                void *self, const struct view_change *change); /* The Service claims at least one IP. */
+        /* The Service claims at least one IP. */
+        void (*update)(void *self, const struct view_change *change);
         void (*withdraw)(void *self, const struct view_change *change); /* The Service claims none. */
         void (*run)(void *self); /* Ends a batch. Must do a bounded amount of work. */
         /* Returns the uv_now() time at which run() is needed, or UINT64_MAX. See control_schedule(). */
@@ -67,8 +68,8 @@ struct control_announcer_ops { /* @self is control_announcer.self. */
 
         /* The speaker is shutting down. The announcer calls control_left() when it is done, which may be at once. */
         void (*leave)(void *self);
-        void (*on_successor)(
-                void *self, bool is_expected); /* Receives the result of control_find_successor(). */
+        /* Receives the result of control_find_successor(). */
+        void (*on_successor)(void *self, bool is_expected);
         /* Optional. Tells of the node report that an earlier speaker has left, before this speaker's replaces it. */
         void (*on_previous_report)(void *self, const struct nodereport *report);
 };

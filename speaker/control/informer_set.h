@@ -12,8 +12,8 @@ struct informer_set_resource {
         const struct resource_type *type;
         bool own_ns; /* Watch only the installation's namespace. */
         object_decode_fn decode;
-        void (*on_change)(
-                void *ctx, const struct object *old, const struct object *now); /* As in informer_conf. */
+        /* As in informer_conf. */
+        void (*on_change)(void *ctx, const struct object *old, const struct object *now);
 };
 
 struct informer_set_entry {
@@ -22,7 +22,8 @@ struct informer_set_entry {
         void *ctx;
         struct informer *informer;
         bool failing;
-        bool unreachable; /* The informer is failing for a reason other than a denial of this particular resource. */
+        /* The informer is failing for a reason other than a denial of this particular resource. */
+        bool unreachable;
 };
 
 struct informer_set_conf { /* The pointers are borrowed. */

@@ -16,8 +16,8 @@ struct pod_reader;
 struct pod_reader_conf { /* Copied by pod_reader_new(), including the strings. */
         struct kube *kube;
         const char *ns, *node;
-        const char *
-                pod; /* The name of this process's Pod; "" if unknown, as in MetalLB's chart before 0.14.6. */
+        /* The name of this process's Pod; "" if unknown, as in MetalLB's chart before 0.14.6. */
+        const char *pod;
         const char *labels; /* The label selector of the speaker Pods; "" if unknown. */
         /* Receives the result of pod_reader_read_own(): 0 and the Pods, which are valid during the call, or an error. */
         void (*on_own)(void *ctx, int code, const struct pod *const *pods, size_t n);

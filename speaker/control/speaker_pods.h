@@ -14,7 +14,8 @@ struct speaker_pods_listener {
         void *ctx;
 };
 
-struct speaker_pods { /* Set the first five fields, which are borrowed, and the rest to zero. Must not be moved. */
+/* Set the first five fields, which are borrowed, and the rest to zero. Must not be moved. */
+struct speaker_pods {
         struct kube *kube;
         const char *ns, *node, *pod;
         /* The label selector of the speaker Pods. With "", all Pods of DaemonSets are watched. */
@@ -32,7 +33,7 @@ int speaker_pods_start(struct speaker_pods *p); /* Idempotent. Returns the resul
 /* No listener is called afterwards. Holds a reference to @owner until the watch is closed. */
 void speaker_pods_close(struct speaker_pods *p, struct closer *owner);
 
-bool speaker_pods_is_loading(
-        const struct speaker_pods *p); /* False if the list is complete or has been refused. */
+/* False if the list is complete or has been refused. */
+bool speaker_pods_is_loading(const struct speaker_pods *p);
 /* The result is valid until the loop runs again. Pass it to revisions_fini(). */
 struct revisions speaker_pods_revisions(const struct speaker_pods *p);

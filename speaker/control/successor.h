@@ -9,7 +9,8 @@ enum successor_pod_state {
         SUCCESSOR_POD_UNKNOWN,
         SUCCESSOR_POD_STAYS,
         SUCCESSOR_POD_DELETED, /* The Pod is being deleted, or is gone. */
-        SUCCESSOR_POD_DENIED, /* The speaker may not read its Pod, as after an uninstall has removed its role. */
+        /* The speaker may not read its Pod, as after an uninstall has removed its role. */
+        SUCCESSOR_POD_DENIED,
 };
 
 struct successor_evidence {
@@ -23,7 +24,8 @@ struct successor_evidence {
 
 enum successor_verdict {
         SUCCESSOR_EXPECTED,
-        SUCCESSOR_UNPROVEN, /* The state of the Pod is unknown. No further evidence changes the verdicts below. */
+        /* The state of the Pod is unknown. No further evidence changes the verdicts below. */
+        SUCCESSOR_UNPROVEN,
         SUCCESSOR_NODE_LEAVES,
         SUCCESSOR_POD_NOT_DELETED,
         SUCCESSOR_POD_UNREADABLE,

@@ -27,8 +27,8 @@ static int send_request(int fd, const struct rtnl_dump *d)
         const int on = 1;
         struct {
                 struct nlmsghdr header;
-                struct rtmsg
-                        body; /* struct ndmsg and struct ifaddrmsg also start with the family, and are no larger. */
+                /* struct ndmsg and struct ifaddrmsg also start with the family, and are no larger. */
+                struct rtmsg body;
                 struct rtattr filter;
                 uint32_t ifindex;
         } request = { { .nlmsg_len = NLMSG_LENGTH(sizeof(struct rtmsg)),

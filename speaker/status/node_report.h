@@ -14,8 +14,8 @@ struct node_reporter_conf { /* The struct is copied. */
         uv_loop_t *loop;
         bool ignore_exclude_lb; /* --ignore-exclude-lb */
         unsigned debounce_ms; /* Delay from a change to the report; 0 means two seconds. */
-        void (*write)(void *ctx,
-                const char *text); /* Receives each new report. @text is valid only during the call. */
+        /* Receives each new report. @text is valid only during the call. */
+        void (*write)(void *ctx, const char *text);
         void *ctx;
 };
 

@@ -79,7 +79,8 @@ struct service_status_entry { /* The state of one Service. Keep it small: there 
 };
 TAILQ_HEAD(service_status_entry_list, service_status_entry);
 
-struct service_status_stale { /* An object to delete: a duplicate from this node, or a leftover from another node. */
+/* An object to delete: a duplicate from this node, or a leftover from another node. */
+struct service_status_stale {
         TAILQ_ENTRY(service_status_stale) link;
         struct service_status_writer *w;
         struct kube_request *request; /* The DELETE in flight; NULL while queued. */

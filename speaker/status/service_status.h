@@ -24,7 +24,8 @@ struct service_status_writer;
 struct service_status_conf { /* The struct and its strings are copied. */
         struct kube *kube;
         const struct status_object_kind *kind; /* Must be static. */
-        bool is_exclusive; /* Only one node at a time announces a Service, so other nodes' objects for it are stale. */
+        /* Only one node at a time announces a Service, so other nodes' objects for it are stale. */
+        bool is_exclusive;
         /* Logs that the objects cannot be updated. Called at most once an hour. */
         void (*warn)(const char *reason, int code);
         const char *ns; /* The installation's namespace. */

@@ -16,8 +16,8 @@
 #define OBJECT_MAX ((size_t)1 << 20)
 
 struct status_sweep {
-        struct status_sweep_conf
-                conf; /* The strings in conf are not used after status_sweep_start() returns. */
+        /* The strings in conf are not used after status_sweep_start() returns. */
+        struct status_sweep_conf conf;
         char node[LABEL_VALUE_MAX];
         struct stream *stream;
         struct kube_request *request;

@@ -27,5 +27,5 @@ struct status_sweep_conf { /* The struct is copied, but not the strings that it 
 };
 
 int status_sweep_start(struct status_sweep **ret, const struct status_sweep_conf *conf) MUST_CHECK;
-void status_sweep_cancel(
-        struct status_sweep *s); /* Cancels the sweep. on_done() is then called with -ECANCELED. */
+/* Cancels the sweep. on_done() is then called with -ECANCELED. */
+void status_sweep_cancel(struct status_sweep *s);

@@ -88,8 +88,8 @@ void view_run(
 /* Returns the time at which view_run() must be called: 0 if work is pending, UINT64_MAX if none is expected. */
 uint64_t view_deadline(const struct view *v);
 
-struct view_service *view_find_service(
-        const struct view *v, const char *ns, const char *name); /* May be NULL. */
+/* May be NULL. */
+struct view_service *view_find_service(const struct view *v, const char *ns, const char *name);
 const char *view_service_name(const struct view_service *s);
 /* Counts the usable endpoints on @node, or anywhere if @node is NULL. No grace period applies. */
 size_t view_count_endpoints(const struct view_service *s, const char *node);

@@ -66,8 +66,8 @@ static int on_object(void *ctx, const char *bytes, size_t len, bool truncated)
         if (!truncated && json_parse(&tree, bytes, len) == 0) {
                 if (!cJSON_IsObject(tree))
                         abort(); /* The text starts with a brace, so any valid JSON must be an object. */
-                printed = cJSON_PrintUnformatted(
-                        tree); /* cJSON accepts more than JSON, but prints only that. */
+                /* cJSON accepts more than JSON, but prints only that. */
+                printed = cJSON_PrintUnformatted(tree);
                 check_pruned(printed, strlen(printed), true);
                 free(printed);
                 cJSON_Delete(tree);

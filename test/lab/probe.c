@@ -58,8 +58,8 @@ struct responder { /* What one MAC has claimed for one address. */
 
 struct target {
         struct addr addr;
-        uint64_t sent, answered,
-                duplicated; /* Numbers of requests sent, answered, and answered by two MACs. */
+        /* Numbers of requests sent, answered, and answered by two MACs. */
+        uint64_t sent, answered, duplicated;
         /* Times in ns of the current request, the first reply and the latest reply. */
         uint64_t sent_at, first_at, last_at;
         /* Time in ns of the first request that is still unanswered; 0 if there is none. */
@@ -85,8 +85,8 @@ struct target {
         size_t n_responders;
         /* The MAC that the address resolves to, and the first other MAC that answered the current request. */
         const struct responder *owner, *challenger;
-        const struct responder
-                *old_owner; /* The owner before the last move, until it announces the address; or NULL. */
+        /* The owner before the last move, until it announces the address; or NULL. */
+        const struct responder *old_owner;
         bool owner_replied; /* The owner has answered the current request. */
         uint64_t moves, last_move_at;
 };

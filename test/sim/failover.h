@@ -82,7 +82,8 @@ struct sim_node_state { /* What outlasts a speaker process. */
         bool disconnected;
         /* When the node last stopped, and last began, to exchange IP packets with the client; 0 if it never has. */
         uint64_t lost_ms, returned_ms;
-        bool has_paused; /* Since its speaker started, the node has been away for between T and M while another was not. */
+        /* Since its speaker started, the node has been away for between T and M while another was not. */
+        bool has_paused;
         unsigned n_recreated; /* How often the interface on the LAN was created anew, with another index. */
         bool has_card; /* The interface SIM_CARD exists. */
         bool failed_check; /* A peer has reported that the node does not forward. */
@@ -99,8 +100,8 @@ struct sim_client { /* The clients of one VIP: one with a cached address, and ne
         unsigned moves; /* How often `at` has changed. */
         uint64_t stale_ms; /* Since when the replies differ from the cache; 0 if they do not. */
         uint64_t announced_ms; /* When an announcement last changed `at`. */
-        uint64_t
-                visited; /* The nodes that announcements led to and away from, since they last began to reach the client. */
+        /* The nodes that announcements led to and away from, since they last began to reach the client. */
+        uint64_t visited;
         uint64_t visit_ms; /* For how long the client stayed on the last of those nodes. */
         bool answered; /* A request gets a reply. */
         bool served, new_served; /* The client with the cache is served; and so is a new one. */
@@ -122,7 +123,8 @@ struct sim_failover_member { /* One speaker process. */
         struct sim_member_vip {
                 uint64_t due_ms; /* When the next announcement is due; 0 if the node does not answer. */
                 unsigned rounds;
-                bool unannounced; /* The node has accepted a handover that counts as reported, and has announced nothing yet. */
+                /* The node has accepted a handover that counts as reported, and has announced nothing yet. */
+                bool unannounced;
                 enum failover_state traced; /* The state that was last printed. */
         } *vips; /* One for each VIP of the cluster. */
         uint64_t announce_ms; /* The earliest `due_ms`. */
@@ -148,13 +150,16 @@ struct sim_failover {
         bool no_link_local; /* The nodes have no IPv6 link-local addresses. */
         bool no_gateway; /* The nodes know no gateway on the LAN. */
         bool has_neighbor; /* The nodes know another host on the LAN. */
-        bool proxy; /* The LAN answers probes with the MAC address that was last announced, even a dead one. */
+        /* The LAN answers probes with the MAC address that was last announced, even a dead one. */
+        bool proxy;
         bool drops_messages; /* The LAN drops the frames that carry ownership messages. */
         bool drops_echo; /* The nodes ignore ICMP echo requests. */
-        bool reroutes; /* A node that does not forward routes a SYN on to the VIP's owner, even to the sender. */
+        /* A node that does not forward routes a SYN on to the VIP's owner, even to the sender. */
+        bool reroutes;
         bool ipvs; /* A node that does not forward answers a SYN with an RST. */
         struct sim_service services[SIM_SERVICES];
-        bool isolated_ports; /* The nodes reach only the gateway and the client on the LAN. May change later. */
+        /* The nodes reach only the gateway and the client on the LAN. May change later. */
+        bool isolated_ports;
 
         struct sim *s;
         struct rng rng;
@@ -171,7 +176,8 @@ struct sim_failover {
         uint64_t started_ms; /* When a speaker last started. */
 
         struct sim_client *clients; /* One for each VIP. */
-        int *reported; /* For each VIP: the number of ipMoved events that are not exempt. The caller resets it. */
+        /* For each VIP: the number of ipMoved events that are not exempt. The caller resets it. */
+        int *reported;
         uint64_t taken; /* Counts VIP acquisitions by any node. The caller resets it. */
         /* The VIPs that a provisional owner has handed over, and those that a node without an address has won by its name. */
         uint64_t handed_provisionally, won_by_name;
@@ -297,19 +303,19 @@ void sim_client_update(struct sim_client *c, const struct sim_failover *cluster,
 /* ---- lan.c ---- */
 
 void sim_link_mac(uint8_t mac[static 6], enum sim_link link, unsigned k);
-unsigned sim_link_host(
-        enum sim_link link, const uint8_t mac[static 6]); /* SIM_NOBODY if it is not on @link. */
+/* SIM_NOBODY if it is not on @link. */
+unsigned sim_link_host(enum sim_link link, const uint8_t mac[static 6]);
 bool sim_link_reaches(const struct sim_failover *cluster, enum sim_link link, unsigned from, unsigned to);
-bool sim_lan_connects(
-        const struct sim_failover *cluster, unsigned a, unsigned b); /* Frames pass both ways. */
+/* Frames pass both ways. */
+bool sim_lan_connects(const struct sim_failover *cluster, unsigned a, unsigned b);
 /* True if IP packets pass on the network that carries gossip, the API and the traffic between Pods. */
 bool sim_ip_reaches(const struct sim_failover *cluster, unsigned from, unsigned to);
 bool sim_lan_has_address(const struct sim_failover *cluster, unsigned k);
 /* Returns what ifaces_best_link() returns on node @k. */
 struct failover_link sim_lan_best_link(const struct sim_failover *cluster, unsigned k);
 unsigned sim_lan_reply(const void *ctx, unsigned k, unsigned vip); /* A sim_reply_fn. */
-void sim_lan_request(
-        struct sim_failover *cluster, unsigned vip); /* The speakers get a request of the client. */
+/* The speakers get a request of the client. */
+void sim_lan_request(struct sim_failover *cluster, unsigned vip);
 void sim_lan_announce(struct sim_failover_member *m, unsigned vip);
 void sim_lan_on_frame(struct sim_failover_member *m, unsigned from, const void *bytes, size_t n);
 void sim_lan_request_on_card(struct sim_failover *cluster, unsigned k, unsigned vip);

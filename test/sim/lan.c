@@ -352,7 +352,8 @@ static bool exchange(
                 there >= 0 && by != SIM_NOBODY && (by == to || sim_link_reaches(cluster, link, to, by));
         int back = -1;
 
-        if (replies) /* A node that gets its own SYN back answers it without the link, as it does with IPv6. */
+        /* A node that gets its own SYN back answers it without the link, as it does with IPv6. */
+        if (replies)
                 back = by == m->k ? 0 : transit(cluster, link, by, m->k);
         if (back >= 0)
                 deliver(cluster, by, m->k,

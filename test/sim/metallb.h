@@ -36,8 +36,8 @@ struct sim_metallb {
         bool udp_only; /* Pings do not fall back to TCP. */
         unsigned skipped; /* A node that is left out of the election, or SIM_NOBODY. */
         unsigned first[SIM_FAILOVER_VIPS]; /* The owner at the start, or SIM_NOBODY. */
-        struct sim_api
-                initial; /* That owner precedes the nodes that were eligible at the start, whatever their hash. */
+        /* That owner precedes the nodes that were eligible at the start, whatever their hash. */
+        struct sim_api initial;
         struct sim_client clients[SIM_FAILOVER_VIPS];
 };
 

@@ -62,8 +62,8 @@ struct fault {
         bool gateway_port, neighbor; /* These hosts are affected too. */
         unsigned services, value;
         uint64_t begin_ms, duration_ms;
-        unsigned
-                repeats; /* Number of times that the fault comes back, each after a pause of `duration_ms`. */
+        /* Number of times that the fault comes back, each after a pause of `duration_ms`. */
+        unsigned repeats;
         unsigned n_changes; /* How often the fault has begun or ended. It is active while this is odd. */
         int cut;
 };
@@ -100,7 +100,8 @@ enum event_kind {
         EVENT_POD_FAILURE,
         EVENT_POD_MOVE,
         EVENT_POD_ROLLOUT,
-        N_RANDOM_EVENT_KINDS, /* event_pick() does not return the following kinds, which have runs of their own. */
+        /* event_pick() does not return the following kinds, which have runs of their own. */
+        N_RANDOM_EVENT_KINDS,
         EVENT_LOST_ROUTE = N_RANDOM_EVENT_KINDS,
         EVENT_LONG_OUTAGE,
         EVENT_BRIEF_REFUSAL,
@@ -198,8 +199,8 @@ struct schedule {
         struct judge judge;
         /* For each VIP: since when each invariant's condition has been violated; 0 if it holds. */
         uint64_t since_ms[SIM_FAILOVER_VIPS][RIGHT_OWNER];
-        unsigned traced_at[SIM_FAILOVER_VIPS]
-                          [2]; /* Where our client and MetalLB's were last printed to be. */
+        /* Where our client and MetalLB's were last printed to be. */
+        unsigned traced_at[SIM_FAILOVER_VIPS][2];
         bool failed;
 };
 

@@ -41,5 +41,5 @@ bool condition_ips_has(const struct condition_ips *l, const struct ip *ip);
 /* True if @message refuses the request for @ip because it belongs to a node. */
 bool condition_ips_refused_node_ip(const char *message, const struct ip *ip);
 bool condition_ips_lacks_family(const char *message); /* True if the Service could not get its second IP. */
-bool condition_ips_names_cool_down(
-        const char *message); /* True if --reuse-delay keeps an IP from the Service. */
+/* True if --reuse-delay keeps an IP from the Service. */
+bool condition_ips_names_cool_down(const char *message);

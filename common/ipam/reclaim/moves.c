@@ -12,7 +12,8 @@ struct reclaim_address {
         struct reclaim_slot *holders, *movers;
 };
 
-struct reclaim_slot { /* One IP family of one Service. The family of move.to is IP_NONE if it has no target. */
+/* One IP family of one Service. The family of move.to is IP_NONE if it has no target. */
+struct reclaim_slot {
         struct reclaim_move move;
         const struct reclaim_input *input;
         struct reclaim_slot *sibling; /* The other family. */

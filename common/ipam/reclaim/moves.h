@@ -27,7 +27,8 @@ enum reclaim_obstacle {
         RECLAIM_NOT_REVERTED, /* Only for RECLAIM_AT. Otherwise such a loss is no target. */
         RECLAIM_NOT_ADVERTISED, /* The present IP is advertised, and the target would not be. */
         RECLAIM_NOT_ALLOWED, /* The Service would move along with the other, but may not have the target. */
-        RECLAIM_NEEDS_OTHER_FAMILY, /* The Service is pending, and would get only one of the two IPs that it requires. */
+        /* The Service is pending, and would get only one of the two IPs that it requires. */
+        RECLAIM_NEEDS_OTHER_FAMILY,
 };
 
 struct reclaim_move { /* One IP family of one Service. */
@@ -48,8 +49,8 @@ struct reclaim_moves {
 };
 
 struct reclaim_query {
-        const struct ipam
-                *ipam; /* It must have claimed the IPs of all Services in @v; see plan_claim_all(). */
+        /* It must have claimed the IPs of all Services in @v; see plan_claim_all(). */
+        const struct ipam *ipam;
         const struct reclaim_input *v;
         size_t n;
         struct reclaim_period period;

@@ -7,7 +7,8 @@
 #include "common/ipam/ipam.h"
 
 enum reclaim_scope {
-        RECLAIM_SINCE, /* The IPs that were taken away at reclaim_period.time_s or later, except temporary ones. */
+        /* The IPs that were taken away at reclaim_period.time_s or later, except temporary ones. */
+        RECLAIM_SINCE,
         RECLAIM_NEW, /* The same, but only those since the Service's last reclaim. */
         RECLAIM_AT, /* The IPs that were taken away, or replaced by a reclaim, at exactly that time. */
 };

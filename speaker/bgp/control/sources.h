@@ -27,7 +27,8 @@ struct bgp_sources { /* The fields are private, except for `has_changed`. */
 enum bgp_sources_state {
         BGP_SOURCES_LISTING,
         BGP_SOURCES_UNUSED, /* No BGPPeer has been seen. */
-        BGP_SOURCES_PARTIAL, /* A list was denied, but perhaps only because the API server has just started. */
+        /* A list was denied, but perhaps only because the API server has just started. */
+        BGP_SOURCES_PARTIAL,
         BGP_SOURCES_COMPLETE,
 };
 
@@ -35,8 +36,8 @@ void bgp_sources_open(struct bgp_sources *s, const struct control_host *host);
 void bgp_sources_close(struct bgp_sources *s);
 
 enum bgp_sources_state bgp_sources_state(const struct bgp_sources *s);
-bool bgp_sources_is_refused(
-        const struct bgp_sources *s); /* True if a list is denied, or its CRD is missing. */
+/* True if a list is denied, or its CRD is missing. */
+bool bgp_sources_is_refused(const struct bgp_sources *s);
 bool bgp_sources_is_listed(const struct bgp_sources *s, enum bgpconf_kind kind);
 /* Appends what the speaker cannot read, with the effect and the fix, and logs each such problem once. */
 void bgp_sources_report_problem(struct bgp_sources *s, struct buf *problem);

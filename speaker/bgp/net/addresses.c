@@ -154,8 +154,8 @@ uint32_t host_addresses_router_id(const struct host_addresses *a, const struct r
                 q->like_frr ? frr_router_id(a, q->vrf_ifindex) : 0,
                 router_id_of(&q->local),
                 router_id_of(&of_interface),
-                bswap_32(
-                        crc32_of(q->node_name, strlen(q->node_name))), /* MetalLB sends the low byte first. */
+                /* MetalLB sends the low byte first. */
+                bswap_32(crc32_of(q->node_name, strlen(q->node_name))),
         };
 
         for (size_t i = 0; i < ARRAY_LEN(choices); i++)

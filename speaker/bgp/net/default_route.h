@@ -6,7 +6,8 @@
 
 #define DEFAULT_ROUTE_HOPS_MAX 64 /* Further next hops are left out. */
 
-struct default_route { /* The gateways with the lowest metric among those whose link works, in the kernel's order. */
+/* The gateways with the lowest metric among those whose link works, in the kernel's order. */
+struct default_route {
         struct bgpconf_gateway hops[DEFAULT_ROUTE_HOPS_MAX];
         size_t n;
 };

@@ -123,8 +123,8 @@ unsigned bgp_rib_next_family(const struct bgp_rib *rib)
 void bgp_rib_encode_next(struct bgp_rib *rib, const struct bgp_path *path, struct buf *out)
 {
         struct tree_node *node = tree_first(&rib->queue);
-        const struct bgp_table_entry first =
-                *queued_route(node); /* A copy, because settle() changes the route. */
+        /* A copy, because settle() changes the route. */
+        const struct bgp_table_entry first = *queued_route(node);
         bool announces = first.action == ANNOUNCE;
         struct bgp_update update;
 

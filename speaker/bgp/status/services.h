@@ -28,8 +28,8 @@ struct bgp_services { /* Set `conf`, and the rest to zero. */
 };
 
 void bgp_services_close(struct bgp_services *s);
-void bgp_services_set_pod_uid(
-        struct bgp_services *s, const char *uid); /* See control_announcer_ops.on_pod_uid. */
+/* See control_announcer_ops.on_pod_uid. */
+void bgp_services_set_pod_uid(struct bgp_services *s, const char *uid);
 /* Declares that every Service has been reported, which allows writes and deletions. Idempotent. */
 void bgp_services_set_complete(struct bgp_services *s);
 

@@ -25,5 +25,5 @@ void bgp_connection_close(struct bgp_connection *c, const struct buf *notificati
 
 int bgp_connection_fd(const struct bgp_connection *c);
 bool bgp_connection_is_drained(const struct bgp_connection *c); /* All output has left the node. */
-void bgp_connection_send(
-        struct bgp_connection *c, const struct buf *data); /* Queues what the socket refuses. */
+/* Queues what the socket refuses. */
+void bgp_connection_send(struct bgp_connection *c, const struct buf *data);

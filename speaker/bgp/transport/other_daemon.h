@@ -15,8 +15,8 @@ struct bgp_endpoints {
 struct bgp_daemon_search { /* The owner embeds this, sets the first three members, and zeroes the others. */
         uv_loop_t *loop;
         struct closer *owner;
-        void (*on_result)(
-                struct bgp_daemon_search *s, bool found); /* Not called once the owner is closing. */
+        /* Not called once the owner is closing. */
+        void (*on_result)(struct bgp_daemon_search *s, bool found);
 
         uv_work_t work;
         struct bgp_endpoints endpoints; /* The thread pool uses this and @found. */

@@ -20,7 +20,8 @@ LIST_HEAD(bgp_sharing, bgp_shared_session); /* Initialize to zero. */
 
 struct bgp_sharing_user {
         bool wants_session;
-        bool is_deleted; /* It gets the settings of a user with the same ends that is not, so that the two do not compete. */
+        /* It gets the settings of a user with the same ends that is not, so that the two do not compete. */
+        bool is_deleted;
         struct bgp_settings settings;
         struct bgp_shared_session *session; /* The result, or NULL. */
 };

@@ -8,8 +8,8 @@
  * is writable only while the kernel has nothing left to send. */
 int bgp_tcp_connect(
         const struct bgp_settings *s, const struct ip *remote, enum bgp_connect_step *ret_step) MUST_CHECK;
-int bgp_tcp_connect_result(
-        int fd) MUST_CHECK; /* Returns 0 if the router accepted the connection, or -errno. */
+/* Returns 0 if the router accepted the connection, or -errno. */
+int bgp_tcp_connect_result(int fd) MUST_CHECK;
 /* Returns the time since the last acknowledgment if TCP is retransmitting in vain, and otherwise 0. */
 uint32_t bgp_tcp_outage_ms(int fd);
 bool bgp_tcp_has_lost_device(int fd); /* TCP reports no error when the socket's device is deleted. */

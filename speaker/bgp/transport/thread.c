@@ -225,8 +225,8 @@ static void request_exit(struct bgp_thread *t, enum bgp_stop why)
         uv_mutex_lock(&t->lock);
         t->must_exit = true;
         t->exit_reason = why;
-        (void)uv_async_send(
-                &t->wake); /* The lock keeps the thread from closing the handle during this call. */
+        /* The lock keeps the thread from closing the handle during this call. */
+        (void)uv_async_send(&t->wake);
         uv_mutex_unlock(&t->lock);
 }
 

@@ -37,8 +37,8 @@ void bgp_message_end(struct buf *out, size_t start);
 void bgp_keepalive_encode(struct buf *out);
 void bgp_notification_encode(struct buf *out, const struct bgp_error *e);
 struct bgp_error bgp_notification_decode(struct bgp_reader body); /* Unwraps a Hard Reset. */
-unsigned bgp_route_refresh_decode(
-        struct bgp_reader body); /* Returns the requested bgp_afi, or 0 to ignore. */
+/* Returns the requested bgp_afi, or 0 to ignore. */
+unsigned bgp_route_refresh_decode(struct bgp_reader body);
 
 unsigned bgp_unicast_afi(uint32_t afi, uint32_t safi); /* Returns a bgp_afi, or 0 for any other family. */
 enum bgp_afi bgp_afi_of(const struct ip *ip);

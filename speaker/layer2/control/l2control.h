@@ -31,12 +31,12 @@ struct l2control_conf { /* Copied by l2control_new(). The strings are borrowed. 
         /* Each callback stands for a function of the dataplane thread. */
         void (*publish)(void *ctx, struct desired *d); /* dataplane_publish() */
         void (*on_synced)(void *ctx); /* dataplane_join(); called only with memberlist. */
-        void (*on_peers)(
-                void *ctx, const struct ip *ips, size_t n, size_t n_starting); /* dataplane_set_peers() */
+        /* dataplane_set_peers() */
+        void (*on_peers)(void *ctx, const struct ip *ips, size_t n, size_t n_starting);
         void (*on_nodes)(void *ctx, const struct node_macs_address *v, size_t n); /* dataplane_set_nodes() */
         void (*on_api_checked)(void *ctx, bool reachable); /* dataplane_report_api() */
-        void (*on_pod)(
-                void *ctx, const char *node, const struct failover_pod *pod); /* dataplane_report_pod() */
+        /* dataplane_report_pod() */
+        void (*on_pod)(void *ctx, const char *node, const struct failover_pod *pod);
         void (*on_successor)(void *ctx, bool is_expected); /* dataplane_leave() */
         void *ctx;
 };

@@ -14,8 +14,8 @@ struct speakers { /* Zero-initialize, and set the first four fields, which are b
         struct l2view *view;
         struct l2report *report;
 
-        struct members
-                members; /* For the election. Without memberlist it is empty, so every Node counts as alive. */
+        /* For the election. Without memberlist it is empty, so every Node counts as alive. */
+        struct members members;
         struct l2members alive;
         struct speaker_nodes nodes;
         struct peers *peers; /* NULL if memberlist is disabled. */

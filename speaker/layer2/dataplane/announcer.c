@@ -74,8 +74,8 @@ void announcer_on_segments_changed(struct dataplane_announcer *a)
 {
         ifaces_on_segments_changed(a->ifaces);
         announcer_sync_ifaces(a);
-        announcer_send_soon(
-                a); /* Deferred, because the caller may be in the middle of sending an announcement. */
+        /* Deferred, because the caller may be in the middle of sending an announcement. */
+        announcer_send_soon(a);
 }
 
 static bool may_announce(void *ctx, const struct ip *ip, unsigned ifindex)

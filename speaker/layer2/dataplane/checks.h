@@ -21,8 +21,8 @@ struct dataplane_checks {
         struct reach *reach; /* NULL while there are no VIPs. */
         struct node_macs *node_macs;
         uv_timer_t sweep_timer; /* Runs while node_macs is sweeping. */
-        uint64_t
-                next_neigh_ms; /* The earliest time at which a sweep reads the kernel's neighbor table again. */
+        /* The earliest time at which a sweep reads the kernel's neighbor table again. */
+        uint64_t next_neigh_ms;
 };
 
 /* ---- checks.c ---- */
@@ -46,8 +46,8 @@ void checks_on_neighbor(void *checks, const struct ip *ip, const uint8_t mac[sta
 
 /* ---- node_lookup.c; both lookups ask on the interface on which the VIP was last claimed ---- */
 
-void checks_set_nodes(
-        struct dataplane_checks *c, struct node_macs_table *table); /* Takes ownership of @table. */
+/* Takes ownership of @table. */
+void checks_set_nodes(struct dataplane_checks *c, struct node_macs_table *table);
 /* See the callback `find_node` of failover_conf. */
 const char *checks_find_node(struct dataplane_checks *c, size_t vip, const uint8_t mac[static 6]);
 /* True if @mac belongs to a Node without a speaker, or if its first lookup has only just started. */

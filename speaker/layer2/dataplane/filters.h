@@ -27,14 +27,14 @@ void filters_close(struct dataplane_filters *f, struct closer *closer);
 /* These three only record a change. It takes effect with filters_compile() and filters_attach(). */
 void filters_put_vip(struct dataplane_filters *f, size_t vip);
 void filters_on_vip_dropped(struct dataplane_filters *f);
-void filters_on_replying(
-        struct dataplane_filters *f, size_t vip); /* This node has started to reply for the VIP. */
+/* This node has started to reply for the VIP. */
+void filters_on_replying(struct dataplane_filters *f, size_t vip);
 
 /* Compiles the recorded changes. Returns false if there were none. */
 bool filters_compile(struct dataplane_filters *f);
 void filters_rebuild(struct dataplane_filters *f); /* Compiles the filters from scratch. */
-void filters_on_sockets_changed(
-        struct dataplane_filters *f); /* Rebuilds the filters if the number of sockets requires it. */
+/* Rebuilds the filters if the number of sockets requires it. */
+void filters_on_sockets_changed(struct dataplane_filters *f);
 /* Attaches the current filters to the sockets that have outdated ones, one batch at a time. */
 void filters_attach(struct dataplane_filters *f);
 /* Stops passing requests for VIPs that were removed or handed over. This node answers for @n_owned VIPs. */

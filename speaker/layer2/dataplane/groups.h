@@ -21,6 +21,6 @@ void groups_close(struct dataplane_groups *g, struct closer *closer);
 /* These two only record a change, for groups_sync(). */
 void groups_on_vips_changed(struct dataplane_groups *g);
 void groups_on_replying_changed(struct dataplane_groups *g, size_t vip);
-void groups_sync(
-        struct dataplane_groups *g); /* Updates the memberships if the VIPs or the interfaces have changed. */
+/* Updates the memberships if the VIPs or the interfaces have changed. */
+void groups_sync(struct dataplane_groups *g);
 void groups_retry_failed(struct dataplane_groups *g);

@@ -97,18 +97,18 @@ struct dataplane_ifaces {
         uint64_t opening_ms;
         struct packet_socket_batcher batcher;
         struct exclude *exclude;
-        struct ifaces_exclude_cache_entry
-                exclude_cache[512]; /* Indexed by the interface index modulo the array size. */
+        /* Indexed by the interface index modulo the array size. */
+        struct ifaces_exclude_cache_entry exclude_cache[512];
 };
 
 /* ---- ifaces.c: changes the table ---- */
 
-int ifaces_init(
-        struct dataplane_ifaces *t, struct err *e) MUST_CHECK; /* Close the table even if this fails. */
+/* Close the table even if this fails. */
+int ifaces_init(struct dataplane_ifaces *t, struct err *e) MUST_CHECK;
 void ifaces_close(struct dataplane_ifaces *t);
 void ifaces_fini(struct dataplane_ifaces *t);
-void ifaces_set_exclude(
-        struct dataplane_ifaces *t, struct exclude *x); /* Takes ownership of @x, which may be NULL. */
+/* Takes ownership of @x, which may be NULL. */
+void ifaces_set_exclude(struct dataplane_ifaces *t, struct exclude *x);
 /* Adds the usable links that are new, and sets `gone` on the interfaces that are no longer usable. Returns false if
  * the link table is still incomplete. Otherwise ifaces_update() must follow. */
 bool ifaces_match(struct dataplane_ifaces *t) MUST_CHECK;
@@ -146,8 +146,8 @@ static inline bool iface_is_allowed(const struct desired_vip *v, const struct da
 
 /* Returns NULL if the dataplane does not use the interface. */
 struct dataplane_iface *ifaces_find(const struct dataplane_ifaces *t, unsigned index);
-bool ifaces_is_local_mac(
-        const struct dataplane_ifaces *t, const uint8_t mac[static 6]); /* Covers unused interfaces too. */
+/* Covers unused interfaces too. */
+bool ifaces_is_local_mac(const struct dataplane_ifaces *t, const uint8_t mac[static 6]);
 /* True if a running interface has a packet socket that is neither open nor known to have failed. */
 bool ifaces_any_socket_opening(const struct dataplane_ifaces *t);
 /* Returns the index of the interface on which the VIP's clients are expected, which is the most preferred one that can
@@ -181,6 +181,6 @@ struct dataplane_link_list { /* A snapshot of the interfaces, in a single alloca
         struct link_state_iface *v;
 };
 
-struct dataplane_link_list *link_list_new(
-        const struct dataplane_ifaces *t) MUST_CHECK; /* Release it with free(). */
+/* Release it with free(). */
+struct dataplane_link_list *link_list_new(const struct dataplane_ifaces *t) MUST_CHECK;
 bool link_list_equal(const struct dataplane_link_list *a, const struct dataplane_link_list *b);

@@ -100,7 +100,8 @@ static bool is_involved(const struct failover *fo, const struct failover_vip *v,
         return s->dirty || s->role != OWNERSHIP_STANDBY || s->flags & OWNERSHIP_YOURS;
 }
 
-struct failover_lead { /* How the API ranks this node relative to the owner. The membership does not change that. */
+/* How the API ranks this node relative to the owner. The membership does not change that. */
+struct failover_lead {
         bool self_listed, owner_listed;
         int64_t value; /* If both are listed: grows when this node is ranked higher. */
 };

@@ -88,8 +88,8 @@ void failover_drop_vip(struct failover *fo, size_t vip, uint64_t now_ms)
 {
         withdraw(fo, &fo->vips[vip], now_ms);
         fo->vips[vip] = fo->vips[fo->set->n - 1];
-        failover_wake_vip(
-                fo, &fo->vips[vip], fo->vips[vip].due_ms); /* The VIP may be in another block now. */
+        /* The VIP may be in another block now. */
+        failover_wake_vip(fo, &fo->vips[vip], fo->vips[vip].due_ms);
         fo->sweep_ms = MIN(fo->sweep_ms, now_ms + FAILOVER_SWEEP_MS);
 }
 

@@ -14,7 +14,8 @@ enum failover_state { /* docs/development/failover-protocol.md has the state dia
         FAILOVER_BLOCKED, /* This node would take the VIP, but another host answers for it. */
         FAILOVER_ACTIVE, /* This node owns the VIP: it answers requests and sends announcements. */
         FAILOVER_YIELDING, /* This node owns the VIP and answers until another node has taken it. */
-        FAILOVER_RECHECKING, /* This node was the owner before an interruption, and confirms that it still is. */
+        /* This node was the owner before an interruption, and confirms that it still is. */
+        FAILOVER_RECHECKING,
         FAILOVER_N_STATES
 };
 const char *failover_state_name(enum failover_state s); /* Returns a static one-word name. */
@@ -126,7 +127,8 @@ struct failover_blocked_vip { /* A VIP that this node would own, but for which a
         bool first_use; /* A foreign host answers, and this node knows of no node that has owned the VIP. */
 };
 
-struct failover_pause { /* The time in which this node gets M before a takeover, because it has paused. All 0 if it never has. */
+/* The time in which this node gets M before a takeover, because it has paused. All 0 if it never has. */
+struct failover_pause {
         uint64_t since_ms; /* When it returned from the first pause of that time. */
         uint64_t until_ms; /* Each further pause postpones this. It may have passed. */
 };

@@ -46,7 +46,8 @@ enum failover_contact {
 
 enum failover_watch { /* How closely this node follows a peer. Ordered from least to most. */
         WATCH_NONE,
-        WATCH_STANDBY, /* The peer should send heartbeats to this owner, and gets a request only if it has stopped. */
+        /* The peer should send heartbeats to this owner, and gets a request only if it has stopped. */
+        WATCH_STANDBY,
         WATCH_SLOW, /* The peers at this level share a fixed rate of requests. */
         WATCH_SECOND, /* One request every T/2. */
         WATCH_FAST, /* One request every heartbeat interval. */
@@ -114,18 +115,19 @@ struct failover_scope { /* The forwarding check of one peer, for the VIPs of one
 struct failover_test { /* The SYNs that a peer asks for with OWNERSHIP_TEST_ME, for one VIP. */
         struct ip ip;
         uint32_t token; /* Of the first SYN. */
-        unsigned sent, passed,
-                reported; /* Number of SYNs, of SYN-ACKs, and of those that the peer has been told of. */
+        /* Number of SYNs, of SYN-ACKs, and of those that the peer has been told of. */
+        unsigned sent, passed, reported;
         uint64_t started_ms, sent_ms; /* When the peer asked first, and last. */
 };
 
-struct failover_decoy { /* The probes for an owner's VIP. Every second one goes to a MAC address that nobody has. */
+/* The probes for an owner's VIP. Every second one goes to a MAC address that nobody has. */
+struct failover_decoy {
         uint64_t sent_ms;
         unsigned n_sent;
         bool pending; /* The last probe was such a decoy, so only a proxy answers it. */
         uint8_t score; /* Rises by two if a decoy is answered, and falls by one with each decoy. */
-        uint64_t standby_id,
-                standby_ms; /* failover_peer.id of the other standby that was last probed, and when. */
+        /* failover_peer.id of the other standby that was last probed, and when. */
+        uint64_t standby_id, standby_ms;
         bool kernels_answer; /* That standby has replied, although its speaker does not answer for the VIP. */
 };
 
@@ -160,7 +162,8 @@ struct failover_peer {
         uint64_t stale_request_ms;
         uint64_t returned_ms; /* When the peer last answered after it had been lost, or had restarted. */
         uint64_t silent_ms; /* When the first request that is still unanswered was sent; 0 if none. */
-        bool was_down; /* Its node has counted as down during that silence, and this node had a witness throughout. */
+        /* Its node has counted as down during that silence, and this node had a witness throughout. */
+        bool was_down;
         uint64_t paused_ms; /* When the speaker last ended such a silence within M; 0 if it never has. */
         uint64_t sent_ms; /* When the last request was sent. */
         uint64_t missed_ms; /* When memberlist last reported a missed fast ping to the mute peer. */
@@ -221,7 +224,8 @@ struct failover_tenure { /* What this node has learned since it became the owner
         uint8_t move; /* The cause of that move. */
         uint8_t link_fitness;
         bool provisional; /* No witness has shown yet that this node reaches the clients. */
-        bool may_not_receive; /* Nothing has arrived on the LAN since the takeover, although other hosts used to answer. */
+        /* Nothing has arrived on the LAN since the takeover, although other hosts used to answer. */
+        bool may_not_receive;
         bool seen; /* A client has asked this node for the VIP. */
         bool outranked; /* This node accepted the VIP although it knew a better candidate. */
         /* The interface of failover_vip.link when a client last asked there; 0 if none has. */
@@ -378,7 +382,8 @@ struct failover_order { /* The candidates that can announce a VIP, best first; s
         struct failover_slot *v[CANDIDATE_LIST_MAX];
         size_t n;
         size_t self, owner; /* Positions in `v`; SIZE_MAX if absent. */
-        size_t ahead; /* Number of nodes before this one, without the owner; SIZE_MAX if this node is absent. */
+        /* Number of nodes before this one, without the owner; SIZE_MAX if this node is absent. */
+        size_t ahead;
 };
 
 #define NOBODY_MAC ((const uint8_t[6]){ 0x02, 'm', 'l', 'b', 0, 0 })
@@ -536,8 +541,8 @@ bool failover_poll_api(struct failover *fo, bool reachable, uint64_t max_age_ms,
 /* The speaker of @p answers. Call this before its silence is forgotten. */
 void failover_pause_on_return(struct failover *fo, struct failover_peer *p, uint64_t now_ms);
 void failover_pause_on_notice(struct failover *fo, uint64_t now_ms); /* A peer states OWNERSHIP_YOU_PAUSED. */
-bool failover_pauses(
-        const struct failover *fo, uint64_t now_ms); /* True if this node states OWNERSHIP_PAUSES. */
+/* True if this node states OWNERSHIP_PAUSES. */
+bool failover_pauses(const struct failover *fo, uint64_t now_ms);
 
 /* ---- candidates.c ---- */
 struct failover_slot *failover_slot_find(const struct failover_vip *v, const struct failover_peer *p);
@@ -603,8 +608,8 @@ void failover_ask_witnesses(
 /* Pings one node other than the owner on the VIP's LAN, each in turn, until one has answered. */
 void failover_seek_other_node(struct failover *fo, const struct failover_vip *v);
 bool failover_lan_has_node(const struct failover *fo, unsigned lan); /* True once one has. */
-void failover_lan_on_host(
-        struct failover *fo, unsigned lan, uint64_t now_ms); /* Any host has answered there. */
+/* Any host has answered there. */
+void failover_lan_on_host(struct failover *fo, unsigned lan, uint64_t now_ms);
 void failover_lan_on_reply(struct failover *fo, const uint8_t mac[static 6], uint32_t token, uint64_t now_ms);
 
 /* ---- forwarding*.c ---- */

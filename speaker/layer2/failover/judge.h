@@ -16,8 +16,10 @@ bool failover_replies_are_steady(
 
 struct failover_lan_evidence { /* Who answers this node on one LAN. */
         struct failover_replies any_host, gateway;
-        bool no_default_route; /* The LAN had none when the hosts were last asked; see update_default_route(). */
-        bool asked; /* A request has been sent at some time. That takes an address, and a known host to ask. */
+        /* The LAN had none when the hosts were last asked; see update_default_route(). */
+        bool no_default_route;
+        /* A request has been sent at some time. That takes an address, and a known host to ask. */
+        bool asked;
 };
 
 /* A gateway is known once it has answered, and for as long as the LAN has a default route, even if it falls silent. */
@@ -79,7 +81,8 @@ bool failover_witnessed_throughout(const struct failover_lan_evidence *lan, uint
 struct failover_absence_evidence { /* Why the owner's speaker does not serve a VIP. */
         bool stopped; /* The speaker has shut down, and announced no restart for the VIP. */
         bool announced; /* The speaker has stated that its Pod is being deleted. */
-        bool restarted; /* The kubelet has reported that its container ended, or a new speaker has been heard. */
+        /* The kubelet has reported that its container ended, or a new speaker has been heard. */
+        bool restarted;
         bool eligible; /* The API still allows the node to announce the VIP. */
         bool draining; /* The Node is cordoned or not Ready. */
         bool covered; /* A standby can answer on the node's behalf, wherever its clients are. */
@@ -88,7 +91,8 @@ struct failover_absence_evidence { /* Why the owner's speaker does not serve a V
 
 enum failover_restart { /* How long the VIP stays on the node. */
         RESTART_STOPPED, /* Not at all, as with MetalLB. */
-        RESTART_REFUSED, /* For T. MetalLB would have moved the VIP already, and the speaker may still hand it over. */
+        /* For T. MetalLB would have moved the VIP already, and the speaker may still hand it over. */
+        RESTART_REFUSED,
         RESTART_UNPROVEN, /* For M, as with MetalLB. */
         RESTART_PROVEN, /* For the restart grace, and at least for T. */
 };

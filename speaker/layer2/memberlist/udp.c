@@ -146,8 +146,8 @@ void memberlist_udp_send(
         if (ml->closer.closing || to->ip.family != ml->conf.bind.family)
                 return;
         if (n > 0 && bytes[0] == MEMBERLIST_MSG_USER)
-                layers.compress =
-                        false; /* User messages are small and frequent, so it is not worth the CPU time. */
+                /* User messages are small and frequent, so it is not worth the CPU time. */
+                layers.compress = false;
         buf_reset(&ml->udp_out);
         nonce = next_nonce(ml);
         if (nonce)

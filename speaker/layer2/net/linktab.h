@@ -69,8 +69,8 @@ struct linktab_result {
 struct linktab_route {
         unsigned type; /* RTN_* route type */
         unsigned prefix_len;
-        unsigned
-                ifindex; /* For RTN_LOCAL, the interface that has the address. 0: several next hops, or none. */
+        /* For RTN_LOCAL, the interface that has the address. 0: several next hops, or none. */
+        unsigned ifindex;
 };
 
 /* Applies one datagram of rtnetlink messages, skipping malformed ones. @result is always filled. */

@@ -17,7 +17,8 @@ struct candidate_list_entry { /* One node that may announce the VIP. */
         const char *const *interfaces;
         size_t n_interfaces;
         int64_t score; /* The node's score from preferredNodeSelectors. */
-        bool draining; /* The Node is cordoned or not Ready, so a speaker that stops there is not expected back. */
+        /* The Node is cordoned or not Ready, so a speaker that stops there is not expected back. */
+        bool draining;
         bool is_fallback; /* See elect_node_result.is_fallback. */
 };
 

@@ -110,8 +110,8 @@ static struct forgetful_choice read_choice(const struct ipam *m, const char *key
                 if (has(kept, n_kept, &owned.ips[i]))
                         continue;
                 c.ips[v6] = model_ip_number(ip_format(&owned.ips[i], text));
-                const int pool =
-                        model_pool_of(model, c.ips[v6]); /* A scripted test leaves the model empty. */
+                /* A scripted test leaves the model empty. */
+                const int pool = model_pool_of(model, c.ips[v6]);
 
                 c.ranks[v6] = pool == MODEL_NONE ? MODEL_NONE : model_rank(model, pool, v6);
                 c.n_shared += ipam_other_owner(m, &owned.ips[i], key) != NULL;

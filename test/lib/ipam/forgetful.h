@@ -16,8 +16,8 @@ struct forgetful {
 
 enum forgetful_result { FORGETFUL_NO_DIFFERENCE, FORGETFUL_TIE_BROKEN, FORGETFUL_OVERRULED };
 
-void forgetful_init(
-        struct forgetful *ret, struct ipam_fixture *w, const char *key); /* Call before the plan. */
-enum forgetful_result forgetful_compare(
-        const struct forgetful *x, const struct model *model); /* Call after it. */
+/* Call before the plan. */
+void forgetful_init(struct forgetful *ret, struct ipam_fixture *w, const char *key);
+/* Call after it. */
+enum forgetful_result forgetful_compare(const struct forgetful *x, const struct model *model);
 void forgetful_fini(struct forgetful *x);

@@ -38,7 +38,8 @@ struct model_former { /* The former addresses of one family, most recent first. 
 struct model_svc {
         bool exists, is_lb;
         bool is_other_class; /* The Service has a different loadBalancerClass. */
-        bool is_oversized; /* The Service has more labels than are kept as text, and cannot be parsed whole. */
+        /* The Service has more labels than are kept as text, and cannot be parsed whole. */
+        bool is_oversized;
         int age, ns, label;
         enum model_families families;
         enum model_policy policy;

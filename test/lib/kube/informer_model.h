@@ -55,8 +55,8 @@ struct model {
         unsigned rv, oldest_rv; /* resourceVersions before @oldest_rv have been compacted. */
         /* resourceVersion that the server's watch cache has reached; 0 means that the cache is up to date. */
         unsigned watch_cache_rv;
-        unsigned current_rv
-                [NAMES]; /* Current resourceVersion of each object; 0 if the object does not exist. */
+        /* Current resourceVersion of each object; 0 if the object does not exist. */
+        unsigned current_rv[NAMES];
         struct change log[LOG];
         unsigned n_log;
         struct {

@@ -43,8 +43,8 @@ bool reference_replies_to_arp(
 
 /* True if the configuration of @node is valid. If @node is NULL, every object counts as selecting it. */
 bool reference_is_valid(const struct reference_objects *objects, const cJSON *node);
-bool reference_is_valid_adv(
-        const struct reference_objects *objects, const cJSON *adv); /* Ignores conflicts. */
+/* Ignores conflicts. */
+bool reference_is_valid_adv(const struct reference_objects *objects, const cJSON *adv);
 bool reference_is_valid_peer(const struct reference_objects *objects, const cJSON *peer);
 /* True if an invalid BGPAdvertisement selects @node and @pool. */
 bool reference_has_invalid_adv(const struct reference_objects *objects, const cJSON *node, const cJSON *pool);

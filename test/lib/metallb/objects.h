@@ -18,7 +18,8 @@ enum reference_kind {
         REFERENCE_N_KINDS,
 };
 
-struct reference_objects { /* An object never changes, so a copy of this struct is a snapshot. Free slots are NULL. */
+/* An object never changes, so a copy of this struct is a snapshot. Free slots are NULL. */
+struct reference_objects {
         const cJSON *v[REFERENCE_N_KINDS][REFERENCE_OBJECTS_MAX];
 };
 
@@ -48,5 +49,6 @@ struct reference_change reference_store_request(struct reference_store *s, const
 void reference_store_fini(struct reference_store *s);
 
 const char *reference_name(const cJSON *object);
-const cJSON *reference_find(const struct reference_objects *objects, enum reference_kind kind,
-        const char *name); /* May be NULL. */
+/* May be NULL. */
+const cJSON *reference_find(
+        const struct reference_objects *objects, enum reference_kind kind, const char *name);

@@ -53,8 +53,8 @@ static struct bgp_announcer_fixture {
         struct bgp_announcer *bgp;
         struct bgp_thread thread;
         struct bgp_thread_peer peers[80]; /* By the router's AS number. */
-        struct buf uncommitted,
-                routes; /* "AS+prefix*weight " for each route, and "AS-prefix " for each withdrawal. */
+        /* "AS+prefix*weight " for each route, and "AS-prefix " for each withdrawal. */
+        struct buf uncommitted, routes;
         struct buf text;
         bool leaves_rollout_alone; /* --bgp-protect-rollout=false */
 } f;

@@ -15,11 +15,11 @@ struct bgp_trace { /* Starts zeroed. */
         unsigned updates, announced, withdrawn;
 };
 
-void bgp_trace_add(
-        struct bgp_trace *t, const void *data, size_t len); /* An invalid message fails the test. */
+/* An invalid message fails the test. */
+void bgp_trace_add(struct bgp_trace *t, const void *data, size_t len);
 
 struct ip_prefix bgp_test_prefix(const char *text);
 struct ip_prefix bgp_test_host_route(unsigned number); /* 10.0.0.0/32 plus @number */
-struct bgp_settings bgp_test_settings(
-        void); /* eBGP from AS 64500 to AS 64501 at 192.0.2.1, in native mode. */
+/* eBGP from AS 64500 to AS 64501 at 192.0.2.1, in native mode. */
+struct bgp_settings bgp_test_settings(void);
 struct bgp_open bgp_test_router_open(void); /* That router's OPEN, with every capability. */

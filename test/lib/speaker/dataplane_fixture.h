@@ -56,8 +56,8 @@ void dataplane_fixture_publish_probe_first(
 #define DATAPLANE_FIXTURE_PUBLISH(b, interface, ...) \
         dataplane_fixture_publish((b), (interface), (const char *const[]){ __VA_ARGS__, NULL })
 
-void dataplane_fixture_step(
-        struct dataplane_fixture *b); /* Runs one iteration of the control loop, then sleeps briefly. */
+/* Runs one iteration of the control loop, then sleeps briefly. */
+void dataplane_fixture_step(struct dataplane_fixture *b);
 /* Steps the loop until @done returns true. On timeout, fails the test with a message that includes @what. */
 void dataplane_fixture_until(struct dataplane_fixture *b,
         bool (*done)(struct dataplane_fixture *b, const void *arg), const void *arg, const char *what);

@@ -39,7 +39,8 @@ struct failover_fixture_node {
         bool no_kubelet; /* Nothing reports that the speaker's container has ended. */
         bool keeps_pod; /* SIGTERM arrives although the Pod is not being deleted, as in a reboot. */
         bool resets; /* Without forwarding, the kernel answers a SYN for a VIP with an RST, as under IPVS. */
-        bool reroutes; /* Without forwarding, the kernel routes a SYN for a VIP on to its owner, which answers. */
+        /* Without forwarding, the kernel routes a SYN for a VIP on to its owner, which answers. */
+        bool reroutes;
         bool ambiguous; /* See failover_link.ambiguous. */
         unsigned dead_pods_percent; /* Of the SYNs through this node, in addition to the fixture's share. */
         struct failover_pod pod; /* `ended` is set while no speaker runs on a node that has a kubelet. */
@@ -130,8 +131,8 @@ struct failover_fixture {
         /* The flags of each VIP in the desired sets. They take effect with failover_fixture_set_candidates(). */
         bool not_comparable, probe_only, was_used;
         uint16_t endpoints_digest;
-        uint64_t
-                foreign_node_ms; /* From this time, the foreign host is known to be a Node; 0 if it is none. */
+        /* From this time, the foreign host is known to be a Node; 0 if it is none. */
+        uint64_t foreign_node_ms;
         /* Sees each packet when it is sent, and returns false to drop it. May be NULL. */
         bool (*tap)(const struct failover_fixture_packet *p);
         struct failover_fixture_packet *queue;

@@ -33,21 +33,21 @@ struct loopback_members {
 };
 
 void loopback_members_init(struct loopback_members *r);
-void loopback_members_fini(
-        struct loopback_members *r); /* Closes all open members. Fails the test if any handle remains. */
+/* Closes all open members. Fails the test if any handle remains. */
+void loopback_members_fini(struct loopback_members *r);
 struct swim_addr loopback_members_addr(unsigned i);
 /* Opens member @i and returns the result of memberlist_new(). */
 int loopback_members_try_open(struct loopback_members *r, unsigned i);
-void loopback_members_open(
-        struct loopback_members *r, unsigned i); /* Opens member @i, which is named "m<i>". */
+/* Opens member @i, which is named "m<i>". */
+void loopback_members_open(struct loopback_members *r, unsigned i);
 void loopback_members_close(struct loopback_members *r, unsigned i);
 /* Makes member @i join the @n members starting at index @first. */
 void loopback_members_peers(struct loopback_members *r, unsigned i, unsigned first, unsigned n);
 /* Runs the loop until @done returns true. After 20 s, fails the test with a message that includes @what. */
 void loopback_members_until(struct loopback_members *r,
         bool (*done)(struct loopback_members *r, const void *arg), const void *arg, const char *what);
-void loopback_members_run(
-        struct loopback_members *r, unsigned ms); /* Runs the loop for about @ms milliseconds. */
+/* Runs the loop for about @ms milliseconds. */
+void loopback_members_run(struct loopback_members *r, unsigned ms);
 /* Returns the status of member @peer as seen by member @i, or -1 if @i does not know @peer. */
 int loopback_members_status(struct loopback_members *r, unsigned i, unsigned peer);
 void loopback_members_until_status(struct loopback_members *r, unsigned i, unsigned peer, int status);

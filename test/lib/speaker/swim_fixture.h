@@ -51,8 +51,8 @@ void swim_fixture_clear(struct swim_fixture *b); /* Discards the recorded messag
 void swim_fixture_run(struct swim_fixture *b, uint64_t ms);
 struct swim_conf swim_fixture_conf(struct swim_fixture *b, const char *name, size_t max_members);
 
-const char *swim_fixture_name(
-        unsigned k); /* Returns the name of member @k in one of 16 rotating static buffers. */
+/* Returns the name of member @k in one of 16 rotating static buffers. */
+const char *swim_fixture_name(unsigned k);
 struct swim_addr swim_fixture_addr(unsigned k);
 /* Delivers a datagram that contains the single message @m. */
 void swim_fixture_deliver(struct swim_fixture *b, unsigned from, const struct memberlist_msg *m);

@@ -45,8 +45,8 @@ struct view_script {
         /* If true, only the "take" and "lose" commands change which VIPs are active. If false, every desired
          * VIP without a candidate list becomes active automatically. */
         bool manual_activation;
-        struct desired
-                *last_desired; /* The desired set at the end of the last run, for automatic activation. */
+        /* The desired set at the end of the last run, for automatic activation. */
+        struct desired *last_desired;
 };
 
 bool view_script_is_alive(void *ctx, const char *node); /* Callback for struct members. @ctx is the script. */
@@ -65,6 +65,6 @@ void view_script_run(struct view_script *w);
 void view_script_expect(struct view_script *w, const char *want, const char *case_name);
 /* Formats the desired set as text, such as "192.168.1.200[eth0]=n1[eth0],n2". */
 void view_script_format_desired(const struct l2view *v, char out[static 512]);
-void view_script_exec(struct view_script *w, const char *line,
-        const char *case_name); /* Executes one line of the script. */
+/* Executes one line of the script. */
+void view_script_exec(struct view_script *w, const char *line, const char *case_name);
 void view_script_fini(struct view_script *w);

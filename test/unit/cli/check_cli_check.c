@@ -432,8 +432,8 @@ TEST(check_prints_expected_row, .rows = ARRAY_LEN(cases))
                 ck_assert(!strstr(buf_str(&out), "contains the IP") &&
                         !strstr(buf_str(&out), "no pool overlaps"));
         ck_assert_int_eq(r, cases[_i].code);
-        ck_assert_int_eq(
-                strncmp(buf_str(&out), "FAIL", 4) == 0, r == CLI_EXIT_FINDINGS); /* Failures come first. */
+        /* Failures come first. */
+        ck_assert_int_eq(strncmp(buf_str(&out), "FAIL", 4) == 0, r == CLI_EXIT_FINDINGS);
         model_fini(&m);
         snapshot_fini(&s);
 }

@@ -261,8 +261,8 @@ TEST(missing_l2status_is_noted_only_when_relevant)
 
         s.from_files = true;
         fixture_add_yaml(&s, SERVICE("web", "", ""));
-        ck_assert_ptr_null(
-                cli_missing_data_note(a, &s, ~0u, SNAP_L2STATUS)); /* No Service has an IP to announce. */
+        /* No Service has an IP to announce. */
+        ck_assert_ptr_null(cli_missing_data_note(a, &s, ~0u, SNAP_L2STATUS));
         fixture_add_yaml(&s, SERVICE("dns", INGRESS_IP("192.168.1.240"), ""));
         /* The command does not use this kind. */
         ck_assert_ptr_null(cli_missing_data_note(a, &s, 1u << SNAP_POOL, SNAP_L2STATUS));

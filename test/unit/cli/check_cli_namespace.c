@@ -166,8 +166,8 @@ TEST(other_controllers_are_not_recognised, .rows = ARRAY_LEN(pods))
         "---\napiVersion: v1\nkind: Pod\nmetadata: {name: s, namespace: lb, labels: {component: speaker}}\n" spec
 
 static const struct {
-        const char *name, *objects, *user_class,
-                *class; /* class is NULL if the class is expected to be unknown. */
+        /* class is NULL if the class is expected to be unknown. */
+        const char *name, *objects, *user_class, *class;
 } classes[] = {
         { "nothing of the kind", SVC("a", "other", ""), NULL, "" },
         { "told", SPEAKER_POD(SPEC_WITH_CLASS), "a/b", "a/b" },

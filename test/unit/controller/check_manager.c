@@ -193,8 +193,8 @@ TEST(claims_existing_ips_before_allocating)
         struct controller_fixture s;
 
         controller_fixture_init_with_pool(&s, "10.0.0.10-10.0.0.12");
-        controller_fixture_put_service(
-                &s, "s0", "LoadBalancer", "{}"); /* The oldest Service; it has no address yet. */
+        /* The oldest Service; it has no address yet. */
+        controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         controller_fixture_put_service(
                 &s, "s1", "LoadBalancer", "{\"loadBalancer\":{\"ingress\":[{\"ip\":\"10.0.0.10\"}]}}");
         controller_fixture_put_service(&s, "s2", "LoadBalancer", "{}");

@@ -106,8 +106,8 @@ TEST(services_keep_ips_after_migration, .rows = ARRAY_LEN(metallb_versions))
                 buf_addf(&text, "%s%s}", pools[i], metallb_versions[_i].pool_status);
                 put(&s, "ipaddresspools", "", buf_str(&text));
         }
-        controller_fixture_put_service(
-                &s, "waits", "LoadBalancer", "{\"loadBalancer\":{}}"); /* The oldest Service. */
+        /* The oldest Service. */
+        controller_fixture_put_service(&s, "waits", "LoadBalancer", "{\"loadBalancer\":{}}");
         for (size_t i = 0; i < ARRAY_LEN(services); i++) {
                 buf_reset(&text);
                 buf_addf(&text,

@@ -166,7 +166,8 @@ struct swim {
         /* Times of the last push/pull with a dead target and of the last conflict event, for rate limits. */
         uint64_t heal_push_pull_ms, conflict_ms;
         struct swim_tombstone tombstones[SWIM_TOMBSTONES];
-        size_t n_tombstones; /* Tombstones created so far. Beyond SWIM_TOMBSTONES, the oldest is overwritten. */
+        /* Tombstones created so far. Beyond SWIM_TOMBSTONES, the oldest is overwritten. */
+        size_t n_tombstones;
 
         struct swim_queue queue;
         struct buf out, msg; /* reused buffers for the outgoing datagram and for one encoded message */

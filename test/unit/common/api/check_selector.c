@@ -210,8 +210,8 @@ static const struct {
         { "[{\"matchLabels\":{\"app\":\"db\"}}]", NULL, 1, false },
         { "[{\"matchLabels\":{\"app\":\"db\"}},{\"matchLabels\":{\"zone\":\"a\"}}]", NULL, 2, true },
         { "[{\"matchLabels\":{\"app\":\"db\"}},{\"matchLabels\":{\"zone\":\"b\"}}]", NULL, 2, false },
-        { "[" EXPR(ZONE_AB "," APP) "," EXPR(APP "," ZONE_AB) "]", NULL, 2,
-                true }, /* The same expressions in a different order are not duplicates. */
+        /* The same expressions in a different order are not duplicates. */
+        { "[" EXPR(ZONE_AB "," APP) "," EXPR(APP "," ZONE_AB) "]", NULL, 2, true },
         { "[{\"matchLabels\":{\"app\":\"web\"}},"
           "{\"matchExpressions\":[{\"key\":\"app\",\"operator\":\"In\",\"values\":[\"web\"]}]}]",
                 NULL, 2, true },

@@ -23,8 +23,8 @@ TEST(doubles_up_to_the_cap_with_jitter, .rows = ARRAY_LEN(delay_cases))
                 low = MIN(low, ms);
                 high = MAX(high, ms);
         }
-        ck_assert_uint_lt(
-                low, delay_cases[_i].max_delay * 6 / 10); /* The jitter must cover most of its range. */
+        /* The jitter must cover most of its range. */
+        ck_assert_uint_lt(low, delay_cases[_i].max_delay * 6 / 10);
         ck_assert_uint_gt(high, delay_cases[_i].max_delay * 9 / 10);
 }
 

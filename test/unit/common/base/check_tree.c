@@ -139,8 +139,8 @@ TEST(sorted_insertion_stays_balanced, .rows = 2)
                 all[i].key = _i ? N - i : i;
                 ck_assert_ptr_null(tree_insert(&t, &all[i].node, elem_cmp));
         }
-        ck_assert_int_le(
-                checked_height(t.root, NULL), 17); /* The height of an AVL tree is at most 1.44 log2(n). */
+        /* The height of an AVL tree is at most 1.44 log2(n). */
+        ck_assert_int_le(checked_height(t.root, NULL), 17);
         TREE_FOREACH (n, &t)
                 ck_assert_int_eq(container_of(n, struct elem, node)->key, want++ + (_i ? 1 : 0));
         free(all);

@@ -283,8 +283,8 @@ TEST(pending_checks_are_bounded)
         }
         ck_assert_int_eq(check_get(&api, "more"), AUTHZ_BUSY);
         ck_assert_uint_eq(api.n_calls, 16);
-        respond(&api, 0, 201,
-                TOKEN_VALID); /* The second review of a pending check is sent despite the limit. */
+        /* The second review of a pending check is sent despite the limit. */
+        respond(&api, 0, 201, TOKEN_VALID);
         ck_assert_uint_eq(api.n_calls, 17);
         for (int i = 1; i < 16; i++)
                 respond(&api, 0, 201, TOKEN_INVALID);

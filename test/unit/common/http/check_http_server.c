@@ -499,8 +499,8 @@ TEST(limits_total_body_size)
         tcp_client_close(&c[1]);
         tcp_client_open(&c[1], &h.loop, http_server_port(h.s));
         tcp_client_expect(&c[1], "POST /v HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\n\r\nhello", 200, NULL);
-        tcp_client_send(
-                &c[0], part, 300000 - sizeof(part)); /* The first body alone stays within the limit. */
+        /* The first body alone stays within the limit. */
+        tcp_client_send(&c[0], part, 300000 - sizeof(part));
         tcp_client_expect(&c[0], "", 200, NULL);
         for (size_t i = 0; i < ARRAY_LEN(c); i++)
                 tcp_client_close(&c[i]);

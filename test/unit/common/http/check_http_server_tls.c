@@ -171,8 +171,8 @@ TEST(reloads_certificates)
         (void)snprintf(cert, sizeof(cert), "%s/tls.crt", dir);
         (void)snprintf(key, sizeof(key), "%s/tls.key", dir);
         http_handler_start(&h, (struct http_server_conf){ .tls = &tls });
-        ck_assert(!presents_certificate(
-                &h, first.cert)); /* The files do not exist yet, so the connection is refused. */
+        /* The files do not exist yet, so the connection is refused. */
+        ck_assert(!presents_certificate(&h, first.cert));
         ck_assert(http_handler_dropped(&h, "refused") == 1);
         files_replace_in(dir, "tls.key", first.key);
         files_replace_in(dir, "tls.crt", first.cert);
@@ -231,8 +231,8 @@ TEST(reports_why_certificate_is_missing, .rows = 2)
         struct http_handler h;
 
         ck_assert_ptr_nonnull(mkdtemp(dir));
-        memset(slashes, '/',
-                (size_t)_i * (sizeof(slashes) - 1)); /* The reason follows the path, however long that is. */
+        /* The reason follows the path, however long that is. */
+        memset(slashes, '/', (size_t)_i * (sizeof(slashes) - 1));
         (void)snprintf(cert, sizeof(cert), "%s%stls.crt", dir, slashes);
         (void)snprintf(key, sizeof(key), "%s%stls.key", dir, slashes);
         http_handler_start(&h, (struct http_server_conf){ .tls = &tls });

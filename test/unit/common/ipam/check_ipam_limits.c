@@ -275,8 +275,8 @@ TEST(release_wakes_few_waiters_with_same_key)
                 MUST(ipam_get_assignment(w->m, key, &assigned) && assigned.n == 1);
         }
         took = (unit_cpu_s() - took) / FREED;
-        ck_assert_uint_lt(
-                n_runnable, 20 * FREED); /* A few Services are planned only to name the new owner. */
+        /* A few Services are planned only to name the new owner. */
+        ck_assert_uint_lt(n_runnable, 20 * FREED);
         if (unit_judges_speed())
                 ck_assert_msg(took < 0.01, "took %.2f ms", took * 1e3);
         if (getenv("SHOW_TIMES"))

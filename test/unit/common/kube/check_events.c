@@ -193,8 +193,8 @@ TEST(later_repeats_are_written_once_a_minute)
         ck_assert_int_eq(count, 51);
         ck_assert_str_eq(json_str_at(json, "lastTimestamp", ""), "2023-11-14T22:14:10Z");
         ck_assert_int_eq(cJSON_GetArraySize(json), 2); /* The patch contains only count and lastTimestamp. */
-        ck_assert_int_eq(
-                record_event(b, 60100, "web", "m"), 0); /* Recorded again while the write is in flight. */
+        /* Recorded again while the write is in flight. */
+        ck_assert_int_eq(record_event(b, 60100, "web", "m"), 0);
         ck_assert(event_correlator_done(b, e, 60200, EVENT_WRITTEN, 0));
         ck_assert_uint_eq(event_correlator_deadline(b, 60200), 120000);
         ck_assert_ptr_eq(event_correlator_next(b, 120000), e);
@@ -372,8 +372,8 @@ TEST(handles_retry_after_expiry_and_rejection)
         ck_assert_int_eq(record_event(b, 330000, "web", "m"), 0);
         e = event_correlator_next(b, 380000);
         ck_assert(event_entry_exists(e));
-        ck_assert(event_correlator_done(
-                b, e, 380000, EVENT_EXPIRED, 0)); /* The Event has expired on the server. */
+        /* The Event has expired on the server. */
+        ck_assert(event_correlator_done(b, e, 380000, EVENT_EXPIRED, 0));
         e = event_correlator_next(b, 381000);
         ck_assert(!event_entry_exists(e)); /* The Event is created again and keeps its count. */
         body_of(e, &json);

@@ -256,8 +256,8 @@ TEST(explicit_path_is_read)
         ck_assert_int_eq(kube_conf_load(&conf, path_in_dir("missing"), NULL, &e), -ENOENT);
         ck_assert_ptr_nonnull(strstr(e.text, "missing"));
         ck_assert_int_eq(kube_conf_load(&conf, path_in_dir("config"), "b", &e), -ENOENT);
-        ck_assert_ptr_nonnull(
-                strstr(e.text, "does not exist")); /* Context "b" refers to an unknown cluster. */
+        /* Context "b" refers to an unknown cluster. */
+        ck_assert_ptr_nonnull(strstr(e.text, "does not exist"));
         files_write_in(dir, "config", "a: [");
         ck_assert_int_eq(kube_conf_load(&conf, path_in_dir("config"), NULL, &e), ERR_MALFORMED);
         ck_assert_ptr_nonnull(strstr(e.text, "config"));

@@ -56,8 +56,8 @@ TEST(revoked_permission_takes_ten_minutes)
         permission_note_granted(&r);
         ck_assert(!permission_note_denied(&r, 5000));
         ck_assert(!permission_note_denied(&r, 604999));
-        permission_note_inconclusive(
-                &r); /* The gap is not counted, but the time accumulated so far is kept. */
+        /* The gap is not counted, but the time accumulated so far is kept. */
+        permission_note_inconclusive(&r);
         ck_assert(!permission_note_denied(&r, 700000));
         ck_assert(permission_note_denied(&r, 700001));
         permission_note_granted(&r);

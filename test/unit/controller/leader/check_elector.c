@@ -528,8 +528,8 @@ static const struct {
 } lease_faults[] = {
         { "PUT", FAKE_CLUSTER_DELAY_REQUEST, false, true },
         { NULL, FAKE_CLUSTER_DELAY_REQUEST, false, false }, /* Reads time out too. */
-        { NULL, FAKE_CLUSTER_DELAY_REQUEST, true,
-                false }, /* A read times out after one that has succeeded. */
+        /* A read times out after one that has succeeded. */
+        { NULL, FAKE_CLUSTER_DELAY_REQUEST, true, false },
         { "PUT", 500, false, false },
 };
 

@@ -399,8 +399,8 @@ struct sim_request { /* One request in flight. */
 struct process {
         struct lease l;
         struct sim_request f;
-        struct sim_request
-                late; /* A write that has timed out at the client but will still reach the server. */
+        /* A write that has timed out at the client but will still reach the server. */
+        struct sim_request late;
         uint64_t down_until_ms;
         uint64_t timeout_ms;
 };

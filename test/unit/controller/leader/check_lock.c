@@ -23,8 +23,8 @@ struct server {
         int rv;
         enum role role;
         bool lacks_confstate_crd; /* The installed CRDs predate ConfigurationState. */
-        unsigned
-                lease_denial_percent; /* Percentage of Lease requests that are denied although the role allows them. */
+        /* Percentage of Lease requests that are denied although the role allows them. */
+        unsigned lease_denial_percent;
         bool denies_pods; /* The role does not allow listing Pods. */
         const char *pods[N]; /* Names of the controller Pods; NULL for a Pod that does not exist. */
         struct rng rng;
@@ -52,8 +52,8 @@ struct process {
 struct sim {
         struct server s;
         struct process p[N];
-        unsigned
-                fault_percent; /* Percentage of requests that are lost, and likewise of requests that are slow. */
+        /* Percentage of requests that are lost, and likewise of requests that are slow. */
+        unsigned fault_percent;
         uint64_t now_ms;
         int leader; /* Index of the leading process, or -1. */
         uint64_t led_ms;
@@ -418,8 +418,8 @@ TEST(one_of_two_processes_leads, .rows = 2)
         leader_lock_release(&w.p[0].l);
         ck_assert_uint_le(run(&w, 1, 60000), 2000);
         kill_process(&w, 0, UINT64_MAX);
-        modify_confstate(
-                &w.s, true); /* The ConfigurationState is garbage-collected with the old leader's Pod. */
+        /* The ConfigurationState is garbage-collected with the old leader's Pod. */
+        modify_confstate(&w.s, true);
         w.led_ms = 0;
         (void)run(&w, -1, 60000);
         ck_assert_uint_eq(w.led_ms, 60000);

@@ -600,8 +600,8 @@ TEST(denies_deleting_used_bfd_profile)
 
         bgp_fixture_init(&w);
         at = strstr(text, "\"name\":\"new\"");
-        memcpy(at, "\"name\":\"\"   ",
-                12); /* With an empty request.name, the name is taken from the object. */
+        /* With an empty request.name, the name is taken from the object. */
+        memcpy(at, "\"name\":\"\"   ", 12);
         at = NULL;
         ck_assert_int_eq(webhook_review_new(&a, row.path, text, strlen(text), &e), 0);
         ck_assert_uint_eq(webhook_review_required_kinds(a), 1u << WEBHOOK_BGP_PEERS);
@@ -1268,8 +1268,8 @@ TEST(rejects_oversized_reviews)
         ck_assert_int_eq(webhook_review_new(&a, POOLS, text, WEBHOOK_BODY_MAX, &e), ERR_TOO_BIG);
         memset(text, '[', 1000);
         memset(text + 1000, ']', 1000);
-        ck_assert_int_eq(
-                webhook_review_new(&a, POOLS, text, 2000, &e), ERR_TOO_BIG); /* The nesting is too deep. */
+        /* The nesting is too deep. */
+        ck_assert_int_eq(webhook_review_new(&a, POOLS, text, 2000, &e), ERR_TOO_BIG);
         ck_assert_ptr_null(a);
 }
 

@@ -265,8 +265,8 @@ static bool is_same_path(const struct subject_route *sent, const struct referenc
 static const char *find_problem(const struct reference_route *route)
 {
         bool has_path = false;
-        unsigned communities =
-                ~0u; /* The peers of one router share a session, which may send the route of any. */
+        /* The peers of one router share a session, which may send the route of any. */
+        unsigned communities = ~0u;
 
         for (const struct subject_route *sent = f.subject.sent; sent < f.subject.sent + f.subject.n_sent;
                 sent++) {

@@ -245,8 +245,8 @@ TEST(announces_saved_vips_until_converged)
         ck_assert(!has_announced(&r, "2001:db8::1", "default/web"));
         send_probe_result(&r, "2001:db8::1", false);
 
-        warm_start_on_converged(
-                r.warm_start, r.view); /* The view has no Services, so all VIPs are withdrawn. */
+        /* The view has no Services, so all VIPs are withdrawn. */
+        warm_start_on_converged(r.warm_start, r.view);
         ck_assert(!warm_start_is_active(r.warm_start));
         ck_assert(!has_metric(&r, "metallb_speaker_announced{"));
         ck_assert(has_metric(&r, "metallb_speaker_saved_announcements_bool 0\n"));

@@ -488,8 +488,8 @@ TEST(close_at_every_step)
                         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, NULL);
                 dataplane_close(b.dataplane, count_call, &n);
                 dataplane_close(b.dataplane, count_call, &n); /* A second close has no effect. */
-                DATAPLANE_FIXTURE_PUBLISH(
-                        &b, NULL, "192.0.2.11"); /* A set published after closing must still be freed. */
+                /* A set published after closing must still be freed. */
+                DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.11");
                 ck_assert_uint_eq(n, 0);
                 ck_assert_int_eq(uv_run(&b.loop, UV_RUN_DEFAULT), 0);
                 ck_assert_uint_eq(n, 1);

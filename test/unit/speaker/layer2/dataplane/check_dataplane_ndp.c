@@ -36,8 +36,8 @@ TEST(replies_only_for_owned_vips)
         ck_assert_double_ge(
                 dataplane_fixture_metric(&b, "metallb_layer2_responses_sent{ip=\"fd00::10\"}"), 1);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::10");
-        dataplane_fixture_until_announced(
-                &b, b0, "fd00::10", A0); /* The remaining VIP's announcement burst continues. */
+        /* The remaining VIP's announcement burst continues. */
+        dataplane_fixture_until_announced(&b, b0, "fd00::10", A0);
         ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "fd00::11", "fd00::10"), 0);
         dataplane_fixture_stop(&b);
 }
@@ -215,8 +215,8 @@ TEST(joins_solicited_node_groups)
 
         lan_veth("a1", "b1", 1);
         dataplane_fixture_start(&b, NULL);
-        DATAPLANE_FIXTURE_PUBLISH(
-                &b, "a0", "fd00::10", "fd01::10"); /* These two addresses share one solicited-node group. */
+        /* These two addresses share one solicited-node group. */
+        DATAPLANE_FIXTURE_PUBLISH(&b, "a0", "fd00::10", "fd01::10");
         until_group(&b, "a0", G10, true);
         until_group(&b, "a1", G10, false);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::10", "fd00::11");

@@ -74,8 +74,8 @@ TEST(blocks_when_another_host_answers, .rows = ARRAY_LEN(family_cases))
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, ips[1]), A0);
         ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, ips[0], ips[1]), 0);
         ck_assert_uint_eq(b.n_conflicts, 0);
-        DATAPLANE_FIXTURE_PUBLISH(
-                &b, NULL, ips[0], ips[1]); /* A set without probe_first overrides the block. */
+        /* A set without probe_first overrides the block. */
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, ips[0], ips[1]);
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, ips[0]), A0);
         dataplane_fixture_stop(&b);
 }

@@ -148,8 +148,8 @@ TEST(silent_target_is_declared_dead)
         ck_assert_uint_ge(swim_fixture_n_events(b, SWIM_FAST_PING_MISSED, "n1"), 45);
         swim_get_stats(b->s, &c);
         swim_fixture_clear(b);
-        swim_fixture_run(
-                b, 5000); /* A dead target is pinged at most every 200 ms and causes no more events. */
+        /* A dead target is pinged at most every 200 ms and causes no more events. */
+        swim_fixture_run(b, 5000);
         ck_assert_uint_ge(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, "n1", 1), 24);
         ck_assert_uint_le(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, "n1", 1), 26);
         /* from a probe that was already in flight */

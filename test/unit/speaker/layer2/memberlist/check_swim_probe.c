@@ -228,8 +228,8 @@ TEST(poor_health_lengthens_probes)
                 swim_fixture_run(b, 1);
         ck_assert_uint_eq(b->now_ms - began, 3000);
         ck_assert_uint_eq(b->streams[0].timeout_ms, 2500);
-        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, NULL, -1),
-                2); /* the next probe started at once */
+        /* the next probe started at once */
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, NULL, -1), 2);
         swim_fixture_run(b, 900);
         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, NULL, -1), 2);
         (void)m; /* this ping is never acked */
@@ -410,8 +410,8 @@ TEST(gossip_fills_packets_up_to_retransmit_limit)
         ck_assert(to[0] == false);
         swim_fixture_run(b, 20000);
         ck_assert_uint_ge(swim_fixture_n_sent(b, MEMBERLIST_MSG_ALIVE, "n7", -1), 4);
-        ck_assert_uint_le(
-                swim_fixture_n_sent(b, MEMBERLIST_MSG_ALIVE, "n7", -1), 8); /* 4 * ceil(log10(61)) */
+        /* 4 * ceil(log10(61)) */
+        ck_assert_uint_le(swim_fixture_n_sent(b, MEMBERLIST_MSG_ALIVE, "n7", -1), 8);
         /* the dead message replaced the alive message */
         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ALIVE, "n5", -1), 0);
         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_DEAD, "n5", -1), 8);

@@ -74,8 +74,8 @@ TEST(takes_least_sent_then_longest_first)
         enqueue(3, 20, false);
         expect_packet(54, 4, "c"); /* the newest of the longest items; nothing else fits */
         expect_packet(80, 4, "bd"); /* then the other long item, and the next that fits */
-        expect_packet(
-                1000, 4, "acbd"); /* a was never sent; the next tier follows, newest first among equals */
+        /* a was never sent; the next tier follows, newest first among equals */
+        expect_packet(1000, 4, "acbd");
         expect_packet(3, 4, ""); /* too small for any item */
         enqueue(4, 300, false); /* An item too long for any packet stays queued without blocking others. */
         expect_packet(200, 4, "acbd");

@@ -110,8 +110,8 @@ static const struct {
         { "^eth\\W\\W$", "eth\xe2\x82", "eth\u20ac" },
         { "^a{0,1000}$", "aaa", "b" },
         { "^((a{2}){2}){250}|b{1000}|c$", "c", "b" },
-        { "^(((\\w*)*)*)*[.-]$", "enx00112233445-",
-                "enx001122334455" }, /* A backtracking matcher would take exponential time here. */
+        /* A backtracking matcher would take exponential time here. */
+        { "^(((\\w*)*)*)*[.-]$", "enx00112233445-", "enx001122334455" },
         /* Go rejects the remaining patterns. */
         { "^(?!eth0$)", "eth1", "eth0" },
         { "^v(?=eth).*(?<!0)$", "veth1", "veth0" },

@@ -264,8 +264,8 @@ static const struct {
         const char *notified;
 } stack_cases[] = {
         { "bond0", 0, " bond0" },
-        { "bond0", IFLA_EVENT_NOTIFY_PEERS,
-                " bond0 br1.5 br0 br0.10 mv0 br1" }, /* The kernel sends a separate event for bond0.10. */
+        /* The kernel sends a separate event for bond0.10. */
+        { "bond0", IFLA_EVENT_NOTIFY_PEERS, " bond0 br1.5 br0 br0.10 mv0 br1" },
         { "bond0.10", IFLA_EVENT_BONDING_FAILOVER, " bond0.10" },
         { "br0.10", IFLA_EVENT_NOTIFY_PEERS, " br1.5 br0.10 br1" },
         { "odd0", IFLA_EVENT_NOTIFY_PEERS, " odd0 odd1 odd2" },
