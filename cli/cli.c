@@ -122,12 +122,12 @@ static bool has_single_target(const struct cli_state *cli)
         return cli->opts.command == CLI_CMD_WHY && cli->ns[0] != '\0' && ip_parse(&ip, cli->name) < 0;
 }
 
-/* Returns the namespace in which `why` looks for the Service, or NULL for all. */
+/* Returns the namespace in which `why` looks for the Service, or nullptr for all. */
 static const char *target_namespace(const struct cli_state *cli, const struct model *m)
 {
         if (cli->preferred_ns[0] != '\0' && model_find_service(m, cli->preferred_ns, cli->name))
                 return cli->preferred_ns;
-        return cli->ns[0] != '\0' ? cli->ns : NULL;
+        return cli->ns[0] != '\0' ? cli->ns : nullptr;
 }
 
 /* ---- Loading the snapshot ---- */
@@ -141,14 +141,14 @@ static int read_files(struct snapshot *s, const char *const *files, size_t n, bo
         return r;
 }
 
-/* Returns the name of the file that holds the saved cluster, or NULL if there are several files. */
+/* Returns the name of the file that holds the saved cluster, or nullptr if there are several files. */
 static const char *only_file(const struct cli_state *cli)
 {
         /* For `plan`, the -f files are the change to apply, not the saved cluster. */
         bool include_files = cli->opts.command != CLI_CMD_PLAN;
 
         if (cli->opts.n_from + (include_files ? cli->opts.n_files : 0) != 1)
-                return NULL;
+                return nullptr;
         return cli->opts.n_from > 0 ? cli->opts.from[0] : cli->opts.files[0];
 }
 
@@ -174,8 +174,9 @@ static int load_from_files(struct cli_state *cli, struct err *e)
         return 0;
 }
 
-/* Returns the install namespace from --metallb-namespace, from $METALLB_NAMESPACE or, for `controller explain`,
- * from the controller's ServiceAccount. The plugin can run in any Pod, so its ServiceAccount says nothing about the installation. Returns NULL if the namespace has to be detected. */
+/* Returns the install namespace from --metallb-namespace, from $METALLB_NAMESPACE or, for `controller
+ * explain`, from the controller's ServiceAccount. The plugin can run in any Pod, so its ServiceAccount says
+ * nothing about the installation. Returns nullptr if the namespace has to be detected. */
 static const char *configured_namespace(const struct cli_state *cli)
 {
         const char *env = getenv("METALLB_NAMESPACE");
@@ -187,14 +188,14 @@ static const char *configured_namespace(const struct cli_state *cli)
         return cli->in_controller && cli->kube.token_file &&
                         strcmp(cli->kube.token_file, KUBE_CONF_POD_DIR "/token") == 0
                 ? cli->kube.ns
-                : NULL;
+                : nullptr;
 }
 
 static int refresh_credentials(struct cli_state *cli, struct err *e)
 {
         int r;
 
-        if (!cli->kube.exec || time(NULL) < cli->credentials_expire_s)
+        if (!cli->kube.exec || time(nullptr) < cli->credentials_expire_s)
                 return 0;
         r = plugin_policy_check(&cli->kube, e);
         if (r < 0)
@@ -211,9 +212,9 @@ static int load_from_cluster(struct cli_state *cli, struct cli_check_probes *pro
                 .install_ns = configured_namespace(cli),
                 .lb_class = cli->opts.lb_class,
                 .kinds = command_kinds[cli->opts.command],
-                .service_ns = has_single_target(cli) ? cli->ns : NULL,
-                .service_name = has_single_target(cli) ? cli->name : NULL,
-                .service_preferred_ns = cli->preferred_ns[0] != '\0' ? cli->preferred_ns : NULL,
+                .service_ns = has_single_target(cli) ? cli->ns : nullptr,
+                .service_name = has_single_target(cli) ? cli->name : nullptr,
+                .service_preferred_ns = cli->preferred_ns[0] != '\0' ? cli->preferred_ns : nullptr,
                 .address = cli->opts.command == CLI_CMD_WHO ? cli->opts.arg : cli->name,
                 .timeout_s = cli->opts.timeout_s,
                 .probes = probes };
@@ -257,7 +258,7 @@ static int parse_reclaim_name(
         cli->ns[0] = cli->preferred_ns[0] = '\0';
         r = parse_service_name(cli, arg, e);
         ns = target_namespace(cli, m);
-        *ret = (struct reclaim_name){ ns ? bounded_dup(m->arena, ns) : NULL,
+        *ret = (struct reclaim_name){ ns ? bounded_dup(m->arena, ns) : nullptr,
                 bounded_dup(m->arena, cli->name) };
         return r;
 }
@@ -277,7 +278,7 @@ static int run_reclaim(struct cli_state *cli, struct cli_output *out, struct mod
         struct reclaim_name *names = arena_calloc(m->arena, o->n_services + 1, sizeof(*names));
         const char *ns = o->ns ? o->ns : context_namespace(cli);
         const struct reclaim_command c = {
-                .selection = { o->all_namespaces ? NULL : ns, names, o->n_services,
+                .selection = { o->all_namespaces ? nullptr : ns, names, o->n_services,
                         reclaim_period_from(o, m->snap->now_s) },
                 .cluster = { &cli->kube, o->timeout_s },
                 .is_dry_run = o->dry_run,
@@ -347,11 +348,11 @@ static int run_once(struct cli_state *cli, struct buf *out, struct err *e)
         struct cli_output output = { .buf = out,
                 .use_color = !cli->opts.no_color && isatty(STDOUT_FILENO) && !getenv("NO_COLOR"),
                 .format = cli->opts.format };
-        struct cli_check_probes results, *probes = run_probes ? &results : NULL;
+        struct cli_check_probes results, *probes = run_probes ? &results : nullptr;
         int r;
 
         cli->current.ignore_exclude = cli->opts.ignore_exclude;
-        cli->current.now_s = (int64_t)time(NULL);
+        cli->current.now_s = (int64_t)time(nullptr);
         r = is_offline(&cli->opts) ? load_from_files(cli, e) : load_from_cluster(cli, probes, e);
         if (r == 0)
                 r = run_within_limits(cli, &output, probes, e);
@@ -434,7 +435,7 @@ static int run_bug_report(struct cli_state *cli)
                 .install_ns = configured_namespace(cli),
                 .ns_hint = cli->opts.ns,
                 .path = cli->opts.arg,
-                .now_s = (int64_t)time(NULL),
+                .now_s = (int64_t)time(nullptr),
                 .timeout_s = cli->opts.timeout_s,
                 .format = cli->opts.format };
         struct err e = { .whole = &cli->message };
@@ -510,7 +511,7 @@ static void complete(struct cli_state *cli, struct buf *out)
         r = cli->opts.n_from > 0 ? 0 : load_kubeconfig(cli, &e);
         if (r == 0 && what == CLI_COMPLETE_SERVICES)
                 r = parse_service_name(cli, args[n - 1], &e);
-        conf.service_ns = cli->ns[0] != '\0' ? cli->ns : NULL;
+        conf.service_ns = cli->ns[0] != '\0' ? cli->ns : nullptr;
         if (r == 0)
                 r = refresh_credentials(cli, &e);
         for (size_t i = 0; i < cli->opts.n_from && r == 0; i++)
@@ -532,7 +533,7 @@ static void print_version(struct buf *out, enum cli_format f)
                 buf_adds(out, VERSION "\n");
                 return;
         }
-        encode_open(&d, NULL, '{');
+        encode_open(&d, nullptr, '{');
         encode_string(&d, "version", VERSION);
         encode_close(&d, '}');
         encode_finish(&d, out, f);

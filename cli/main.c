@@ -15,7 +15,7 @@ int main(int argc, char **argv)
         char **args;
         int r;
 
-        alloc_init(NULL);
+        alloc_init(nullptr);
         if (strcmp(name, "kubectl_complete-metallb") != 0)
                 return cli_main("kubectl metallb", argc, argv);
         args = xcalloc((size_t)argc + 2, sizeof(*args));

@@ -24,22 +24,22 @@ static const struct {
         const char *name, *arg_name, *help;
         const char *examples; /* "%p" is replaced by the program name. */
 } commands[] = {
-        { CLI_CMD_STATUS, "status", NULL, "Show all problems, then the Services, pools and speakers",
+        { CLI_CMD_STATUS, "status", nullptr, "Show all problems, then the Services, pools and speakers",
                 "%p status\n%p status -n shop -o wide\n%p status -o json\n%p status --watch\n" },
         { CLI_CMD_WHY, "why", "SERVICE|IP",
                 "Explain the state of a Service; the first line gives the cause and the fix",
                 "%p why web -n shop\n%p why svc/web -A\n%p why 192.168.1.240\n%p why shop/web --from cluster.yaml\n" },
         { CLI_CMD_WHO, "who", "IP", "Show which Service has an IP and which node announces it",
                 "%p who 192.168.1.240\n%p who fd00::240\n" },
-        { CLI_CMD_POOLS, "pools", NULL,
+        { CLI_CMD_POOLS, "pools", nullptr,
                 "Show the usage and the advertisements of each pool, and who may use it",
                 "%p pools\n%p pools -o wide    # adds the priority and the namespaces\n"
                 "%p pools -n shop    # marks the pools that this namespace may use\n" },
-        { CLI_CMD_SPEAKERS, "speakers", NULL,
+        { CLI_CMD_SPEAKERS, "speakers", nullptr,
                 "Show the version, interfaces and memberlist members of each speaker", "%p speakers\n" },
-        { CLI_CMD_BGP, "bgp", NULL, "Show the state, uptime, prefixes and last error of each BGP session",
+        { CLI_CMD_BGP, "bgp", nullptr, "Show the state, uptime, prefixes and last error of each BGP session",
                 "%p bgp\n%p bgp -o json\n" },
-        { CLI_CMD_PLAN, "plan", NULL,
+        { CLI_CMD_PLAN, "plan", nullptr,
                 "Show what applying pools, advertisements, BGP peers and Namespaces would change",
                 "%p plan -f pools.yaml\n%p plan -f pools.yaml -f ads.yaml -o json\n"
                 "%p plan -f all.yaml --prune              # as if all other objects were deleted\n" COMPLETENESS_SAVE_COMMAND
@@ -48,14 +48,14 @@ static const struct {
         { CLI_CMD_RECLAIM, "reclaim", "[NAME...]",
                 "Give Services back the IPs that a wrong change of the configuration took from them",
                 "%p reclaim -A --dry-run\n%p reclaim -A --at 2027-01-04T09:12:40Z\n%p reclaim web api -n shop\n%p reclaim -n shop --since 72h --yes\n" },
-        { CLI_CMD_CHECK, "check", NULL,
+        { CLI_CMD_CHECK, "check", nullptr,
                 "Check the prerequisites and the configuration, before or after installing", "%p check\n" },
         { CLI_CMD_BUG_REPORT, "bug-report", "[FILE]",
                 "Save versions, objects, node reports and logs, without Secrets, in a tar archive",
                 "%p bug-report\n%p bug-report - > report.tar\n%p status --from report.tar\n" },
         { CLI_CMD_COMPLETION, "completion", "SHELL", "Print a completion script for bash, zsh or fish",
                 "source <(%p completion bash)             # completes `kubectl-metallb`\nln -s kubectl-metallb kubectl_complete-metallb   # completes `kubectl metallb`\n" },
-        { CLI_CMD_VERSION, "version", NULL, "Print the version of this plugin", "%p version\n" },
+        { CLI_CMD_VERSION, "version", nullptr, "Print the version of this plugin", "%p version\n" },
         { CLI_CMD_HELP, "help", "[COMMAND]", "Show the help of a command", "%p help plan\n" },
 };
 
@@ -88,29 +88,29 @@ enum cli_flag_id {
 static const struct {
         enum cli_flag_id id;
         char short_name;
-        /* value is the word that stands for the flag's argument in the help; NULL for a boolean flag. */
+        /* value is the word that stands for the flag's argument in the help; nullptr for a boolean flag. */
         const char *name, *value;
         unsigned for_commands;
         const char *help;
 } flags[] = {
         { F_NAMESPACE, 'n', "namespace", "NS", FOR_ALL,
                 "why, status, reclaim: namespace of the Services. pools: show which pools it may use. Other commands: where to look for MetalLB first" },
-        { F_ALL_NAMESPACES, 'A', "all-namespaces", NULL, FOR_ALL,
+        { F_ALL_NAMESPACES, 'A', "all-namespaces", nullptr, FOR_ALL,
                 "Search all namespaces. This is the default, except for `why NAME` and `reclaim`" },
         { F_FILE, 'f', "filename", "FILE", FOR_SNAPSHOT_COMMANDS,
                 "plan: YAML or JSON file or directory to apply; \"-\" is stdin. Other commands: same as --from" },
-        { F_PRUNE, 0, "prune", NULL, FOR(CLI_CMD_PLAN),
+        { F_PRUNE, 0, "prune", nullptr, FOR(CLI_CMD_PLAN),
                 "plan: treat pools, advertisements and BGP objects that are not in the files as deleted" },
         { F_AT, 0, "at", "TIME", FOR(CLI_CMD_RECLAIM),
                 "reclaim: undo the change with this time, and no other. `status` lists the changes" },
         { F_SINCE, 0, "since", "DURATION", FOR(CLI_CMD_RECLAIM),
                 "reclaim: undo all changes within this time. Default: the change of the last 24h, if there is only one" },
-        { F_DRY_RUN, 0, "dry-run", NULL, FOR(CLI_CMD_RECLAIM),
+        { F_DRY_RUN, 0, "dry-run", nullptr, FOR(CLI_CMD_RECLAIM),
                 "reclaim: show what would move, and change nothing" },
-        { F_YES, 'y', "yes", NULL, FOR(CLI_CMD_RECLAIM), "reclaim: do not ask before the Services move" },
+        { F_YES, 'y', "yes", nullptr, FOR(CLI_CMD_RECLAIM), "reclaim: do not ask before the Services move" },
         { F_OUTPUT, 'o', "output", "FORMAT", FOR_CLUSTER_COMMANDS | FOR(CLI_CMD_VERSION),
                 "Output format: json, yaml, or wide for more rows and columns in status and pools" },
-        { F_WATCH, 'w', "watch", NULL, FOR(CLI_CMD_STATUS),
+        { F_WATCH, 'w', "watch", nullptr, FOR(CLI_CMD_STATUS),
                 "status: refresh every 2 seconds and print when the output changes" },
         { F_FROM, 0, "from", "FILE", FOR_SNAPSHOT_COMMANDS,
                 "Read a bug report or saved objects (see `help plan`) instead of a cluster. Repeatable" },
@@ -118,7 +118,7 @@ static const struct {
                 "Namespace of the controller and the speakers. Default: $METALLB_NAMESPACE, or detected" },
         { F_CLASS, 0, "lb-class", "CLASS", FOR_SNAPSHOT_COMMANDS,
                 "loadBalancerClass that the installation handles. Default: detected" },
-        { F_IGNORE_EXCLUDE, 0, "ignore-exclude-lb", NULL, FOR_SNAPSHOT_COMMANDS,
+        { F_IGNORE_EXCLUDE, 0, "ignore-exclude-lb", nullptr, FOR_SNAPSHOT_COMMANDS,
                 "Assume that nodes with the exclude label also announce. Default: the speakers' setting" },
         { F_KUBECONFIG, 0, "kubeconfig", "FILE", FOR_ALL,
                 "Kubeconfig file. Default: $KUBECONFIG, ~/.kube/config, or the Pod's ServiceAccount" },
@@ -128,9 +128,9 @@ static const struct {
         { F_AS_UID, 0, "as-uid", "UID", FOR_ALL, "UID to impersonate. Requires --as" },
         { F_TIMEOUT, 0, "timeout", "SECONDS", FOR_CLUSTER_COMMANDS,
                 "Seconds to wait for the API server, from 1 to 3600. Default: 15" },
-        { F_NO_COLOR, 0, "no-color", NULL, FOR_CLUSTER_COMMANDS, "Disable colors, as $NO_COLOR does" },
-        { F_VERSION, 0, "version", NULL, FOR_ALL, "Print the version of this plugin" },
-        { F_HELP, 'h', "help", NULL, FOR_ALL, "Show help and examples" },
+        { F_NO_COLOR, 0, "no-color", nullptr, FOR_CLUSTER_COMMANDS, "Disable colors, as $NO_COLOR does" },
+        { F_VERSION, 0, "version", nullptr, FOR_ALL, "Print the version of this plugin" },
+        { F_HELP, 'h', "help", nullptr, FOR_ALL, "Show help and examples" },
 };
 
 /* ---- Parsing ---- */
@@ -201,7 +201,7 @@ static int add_file(const char **list, size_t *n, const char *name, struct err *
  * variable. */
 static const char *null_if_empty(const char *value)
 {
-        return value[0] != '\0' ? value : NULL;
+        return value[0] != '\0' ? value : nullptr;
 }
 
 /* The value becomes an HTTP header, which a line break would end early. curl omits a blank header. */
@@ -260,10 +260,10 @@ static int set_flag(struct cli_options *o, enum cli_flag_id id, const char *valu
 }
 
 /* Returns the index of the flag that @arg names, or SIZE_MAX. *ret_value is set to a value attached to the
- * same argument ("-ojson", "--output=json"), or to NULL. */
+ * same argument ("-ojson", "--output=json"), or to nullptr. */
 static size_t find_flag(const char *arg, const char **ret_value)
 {
-        *ret_value = NULL;
+        *ret_value = nullptr;
         for (size_t i = 0; i < ARRAY_LEN(flags); i++) {
                 size_t n = strlen(flags[i].name);
 
@@ -302,7 +302,7 @@ static bool takes_argument(enum cli_command c)
 {
         for (size_t i = 0; i < ARRAY_LEN(commands); i++)
                 if (commands[i].command == c)
-                        return commands[i].arg_name != NULL;
+                        return commands[i].arg_name != nullptr;
         return false;
 }
 
@@ -410,8 +410,8 @@ static int validate_options(const struct cli_options *o, unsigned seen, struct e
         return check_command_input(o, e);
 }
 
-/* Parses the flag @arg and sets its bit in @seen. @next is the argument after it, or NULL. Returns 1 if @next
- * was the flag's value, 0 if not, or -EINVAL. */
+/* Parses the flag @arg and sets its bit in @seen. @next is the argument after it, or nullptr. Returns 1 if
+ * @next was the flag's value, 0 if not, or -EINVAL. */
 static int parse_flag(struct cli_options *o, unsigned *seen, const char *arg, const char *next, struct err *e)
 {
         const char *value;
@@ -440,7 +440,7 @@ static int parse_arguments(
         unsigned seen = 0;
 
         for (int i = 0; i < argc; i++) {
-                const char *arg = argv[i], *next = i + 1 < argc ? argv[i + 1] : NULL;
+                const char *arg = argv[i], *next = i + 1 < argc ? argv[i + 1] : nullptr;
                 bool is_flag = !flags_ended && arg[0] == '-' && arg[1] != '\0';
                 int r = 0;
 
@@ -460,7 +460,7 @@ static int parse_arguments(
                 i += r;
         }
         if (o.all_namespaces)
-                o.ns = NULL;
+                o.ns = nullptr;
         *ret = o;
         *ret_seen = seen;
         return 0;
@@ -604,7 +604,7 @@ static enum cli_completion find_cluster_completion(
                 strcmp(before, "--metallb-namespace") == 0;
         unsigned seen;
 
-        if (parse_arguments(o, &seen, (int)n - is_namespace, args, NULL) < 0)
+        if (parse_arguments(o, &seen, (int)n - is_namespace, args, nullptr) < 0)
                 return CLI_COMPLETE_DONE;
         if (is_namespace)
                 return CLI_COMPLETE_NAMESPACES;
@@ -628,7 +628,7 @@ static void add_object_candidate(struct buf *out, const char *word, size_t prefi
 void cli_options_complete_objects(
         struct buf *out, enum cli_completion what, const struct snapshot *s, const char *ns, const char *word)
 {
-        const char *slash = what == CLI_COMPLETE_SERVICES ? strchr(word, '/') : NULL;
+        const char *slash = what == CLI_COMPLETE_SERVICES ? strchr(word, '/') : nullptr;
 
         SNAPSHOT_FOREACH (o, s, what == CLI_COMPLETE_NAMESPACES ? SNAP_NAMESPACE : SNAP_SERVICE) {
                 if (what == CLI_COMPLETE_NAMESPACES)

@@ -32,7 +32,7 @@ enum cli_command {
 
 struct cli_options { /* The parsed command line. Strings are borrowed from argv. */
         enum cli_command command;
-        const char *arg; /* The command's positional argument, or NULL. */
+        const char *arg; /* The command's positional argument, or nullptr. */
         const char *services[CLI_OPTIONS_SERVICES_MAX]; /* Instead of @arg for CLI_CMD_RECLAIM. */
         size_t n_services;
         int64_t since_s; /* --since, as a duration; 0 if it is not given. */
@@ -79,6 +79,6 @@ enum cli_completion { CLI_COMPLETE_DONE, CLI_COMPLETE_SERVICES, CLI_COMPLETE_IPS
 enum cli_completion cli_options_complete(
         struct buf *out, char *const *args, size_t n, struct cli_options *ret_typed);
 /* Writes the candidates in @s that start with @word. Service names are taken from @ns, or from all namespaces
- * if it is NULL. If @word contains a slash, they keep the part before it. */
+ * if it is nullptr. If @word contains a slash, they keep the part before it. */
 void cli_options_complete_objects(struct buf *out, enum cli_completion what, const struct snapshot *s,
         const char *ns, const char *word);

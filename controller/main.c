@@ -149,7 +149,7 @@ static const struct informer *get_manager_cache(void *ctx, const char *resource)
 {
         const struct controller *c = ctx;
 
-        return c->manager ? manager_cache(c->manager, resource) : NULL;
+        return c->manager ? manager_cache(c->manager, resource) : nullptr;
 }
 
 static int dead_marker_begin(struct controller *c)
@@ -184,7 +184,7 @@ static void term_begin(struct controller *c)
 
         if (c->shutting_down || c->manager || c->n_term_closing > 0)
                 return;
-        r = uv_random(NULL, NULL, &conf.seed, sizeof(conf.seed), 0, NULL);
+        r = uv_random(nullptr, nullptr, &conf.seed, sizeof(conf.seed), 0, nullptr);
         if (r == 0)
                 r = confstate_begin(c);
         conf.confstate = c->confstate;
@@ -257,8 +257,8 @@ static void on_kube_closed(void *ctx)
 {
         struct controller *c = ctx;
 
-        c->kube = NULL;
-        uv_close((uv_handle_t *)&c->timer, NULL);
+        c->kube = nullptr;
+        uv_close((uv_handle_t *)&c->timer, nullptr);
         memtrim_close(&c->memtrim);
         signals_close(&c->signals);
 }
@@ -415,26 +415,26 @@ static int open_telemetry(struct controller *c, struct err *e)
                 .tls = &c->tls,
                 .is_ready = is_ready,
                 .ctx = c,
-                .send = c->opt.metrics_plain ? NULL : telemetry_kube_send,
+                .send = c->opt.metrics_plain ? nullptr : telemetry_kube_send,
                 .send_ctx = c->kube,
                 .reg = c->metrics };
 
         return telemetry_new(&c->telemetry, &c->loop, &conf, e);
 }
 
-/* Gives the webhook access to the leader's informer caches. Returns NULL on a standby replica, whose webhook
- * lists objects on demand. */
+/* Gives the webhook access to the leader's informer caches. Returns nullptr on a standby replica, whose
+ * webhook lists objects on demand. */
 static const struct informer *get_cache(void *ctx, enum webhook_kind kind)
 {
         const struct controller *c = ctx;
 
         if (!c->manager)
-                return NULL;
+                return nullptr;
         switch (kind) {
         case WEBHOOK_SERVICES: return manager_cache(c->manager, "services");
         case WEBHOOK_NAMESPACES: return manager_cache(c->manager, "namespaces");
         case WEBHOOK_NODES: return manager_cache(c->manager, "nodes");
-        default: return NULL;
+        default: return nullptr;
         }
 }
 
@@ -542,7 +542,7 @@ static int configure(struct controller *c)
                 r = tlsopt_parse(
                         &c->tls, c->opt.tls_min_version, c->opt.tls_cipher_suites, c->opt.tls_curves, &e);
         if (r == 0)
-                r = kube_conf_load(&c->kube_conf, c->opt.kubeconfig, NULL, &e);
+                r = kube_conf_load(&c->kube_conf, c->opt.kubeconfig, nullptr, &e);
         if (r == 0 && c->opt.ns[0] == '\0' && c->kube_conf.ns)
                 c->opt.ns = c->kube_conf.ns;
         if (r == 0 && c->opt.ns[0] == '\0')
@@ -582,7 +582,7 @@ int main(int argc, char **argv)
         if (controller_options_parse(&c.opt, &found, argc, argv, getenv, &e) < 0)
                 return usage(e.text);
         if (found.help)
-                return usage(NULL);
+                return usage(nullptr);
         (void)signal(SIGPIPE, SIG_IGN);
         /* Only one thread is busy, so more malloc arenas would only retain memory. */
         (void)mallopt(M_ARENA_MAX, 1);

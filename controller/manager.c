@@ -45,7 +45,7 @@ enum watched_kind { SERVICES, POOLS, NAMESPACES, NODES, L2ADVS, N_KINDS };
 struct watched_resource { /* One informer and its health. */
         struct manager *mgr;
         enum watched_kind kind;
-        struct informer *inf; /* NULL while no informer is running, which happens only for Nodes. */
+        struct informer *inf; /* nullptr while no informer is running, which happens only for Nodes. */
         bool initialized; /* The initial list is complete, or startup does not wait for it. */
         bool failing, failure_logged;
         bool maybe_denied; /* The API server denies access, but the denial may still be temporary. */
@@ -170,7 +170,7 @@ static int collect_ips(void *ctx, const struct object *o)
 static void apply_subnets(struct manager *mgr)
 {
         const struct announced_speakers *speakers = announced_status_speakers(mgr->announced_status);
-        CLEANUP(freep) struct ip_prefix *v = NULL;
+        CLEANUP(freep) struct ip_prefix *v = nullptr;
         size_t n = 0, cap = 0;
 
         for (size_t i = 0; speakers && i < speakers->n_nodes; i++) {
@@ -557,7 +557,7 @@ static int resource_open(struct watched_resource *res)
 {
         struct manager *mgr = res->mgr;
         const struct informer_conf conf = { .type = kinds[res->kind].type,
-                .ns = kinds[res->kind].own_namespace ? mgr->conf.ns : NULL,
+                .ns = kinds[res->kind].own_namespace ? mgr->conf.ns : nullptr,
                 .decode = kinds[res->kind].decode,
                 .on_change = on_change,
                 .on_raw_event = on_raw_event,
@@ -579,7 +579,7 @@ static int resource_open(struct watched_resource *res)
 
 static const struct informer *synced_informer(const struct watched_resource *res)
 {
-        return res->inf && informer_is_synced(res->inf) ? res->inf : NULL;
+        return res->inf && informer_is_synced(res->inf) ? res->inf : nullptr;
 }
 
 static const struct informer *get_l2advs(void *ctx)
@@ -587,13 +587,13 @@ static const struct informer *get_l2advs(void *ctx)
         return synced_informer(&((struct manager *)ctx)->resources[L2ADVS]);
 }
 
-/* Returns NULL while access is denied: without watch events the cache may be stale, so it must not be used to
- * diagnose a node. */
+/* Returns nullptr while access is denied: without watch events the cache may be stale, so it must not be used
+ * to diagnose a node. */
 static const struct informer *get_nodes(void *ctx)
 {
         const struct watched_resource *res = &((struct manager *)ctx)->resources[NODES];
 
-        return res->maybe_denied ? NULL : synced_informer(res);
+        return res->maybe_denied ? nullptr : synced_informer(res);
 }
 
 /* Applies pool and node changes to the allocator before a batch of Services is planned, including changes
@@ -753,7 +753,7 @@ static void on_l2adv_status_closed(void *ctx)
 {
         struct manager *mgr = ctx;
 
-        mgr->l2adv_status = NULL;
+        mgr->l2adv_status = nullptr;
         close_informers(mgr);
 }
 
@@ -761,7 +761,7 @@ static void on_pool_status_closed(void *ctx)
 {
         struct manager *mgr = ctx;
 
-        mgr->pool_status = NULL;
+        mgr->pool_status = nullptr;
         if (mgr->l2adv_status)
                 l2adv_status_close(mgr->l2adv_status, on_l2adv_status_closed, mgr);
         else
@@ -772,7 +772,7 @@ static void on_reconciler_closed(void *ctx)
 {
         struct manager *mgr = ctx;
 
-        mgr->reconciler = NULL;
+        mgr->reconciler = nullptr;
         if (mgr->pool_status)
                 pool_status_close(mgr->pool_status, on_pool_status_closed, mgr);
         else
@@ -784,7 +784,7 @@ static void on_writer_closed(void *ctx)
 {
         struct manager *mgr = ctx;
 
-        mgr->writer = NULL;
+        mgr->writer = nullptr;
         if (mgr->reconciler)
                 reconciler_close(mgr->reconciler, on_reconciler_closed, mgr);
         else
@@ -890,7 +890,7 @@ static int create_components(struct manager *mgr)
 
 static void register_metrics(struct manager *mgr, struct metrics *reg)
 {
-        struct series *speakers_enabled = NULL;
+        struct series *speakers_enabled = nullptr;
         const struct metric_def defs[] = {
                 { METRIC_GAUGE, "metallb_k8s_client_config_loaded_bool",
                         "1 if the MetalLB configuration was successfully loaded at least once.",
@@ -917,7 +917,7 @@ int manager_new(struct manager **ret, const struct manager_conf *conf)
         closer_init(&mgr->closer, destroy, mgr);
         code = create_components(mgr);
         if (code < 0) {
-                manager_close(mgr, NULL, NULL); /* The manager is freed later, from the event loop. */
+                manager_close(mgr, nullptr, nullptr); /* The manager is freed later, from the event loop. */
                 return code;
         }
         register_metrics(mgr, kube_metrics(conf->kube));
@@ -967,9 +967,9 @@ const struct informer *manager_cache(const struct manager *mgr, const char *reso
                 const struct informer *inf = mgr->resources[i].inf;
 
                 if (!mgr->closer.closing && strcmp(kinds[i].type->plural, resource) == 0)
-                        return inf && informer_is_synced(inf) ? inf : NULL;
+                        return inf && informer_is_synced(inf) ? inf : nullptr;
         }
-        return NULL;
+        return nullptr;
 }
 
 size_t manager_pending_count(const struct manager *mgr)

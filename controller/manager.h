@@ -23,7 +23,7 @@ struct informer;
 struct manager_conf {
         struct kube *kube;
         struct events *events;
-        struct confstate *confstate; /* Receives the result of pool validation; may be NULL. */
+        struct confstate *confstate; /* Receives the result of pool validation; may be nullptr. */
         const char *ns; /* Namespace of the pools. */
         const char *lb_class;
         uint64_t reuse_delay_ms;
@@ -31,7 +31,7 @@ struct manager_conf {
         bool skip_conflicts; /* Replace a new IP that another host uses; see common/ipam/conflict.h. */
         bool speakers_disabled; /* --speakers=false */
         bool bgp_disabled; /* --bgp=false */
-        /* Returns whether writes are allowed for the next @for_ms. If NULL, writes are always allowed. */
+        /* Returns whether writes are allowed for the next @for_ms. If nullptr, writes are always allowed. */
         bool (*may_write)(void *ctx, unsigned for_ms);
         /* Optional. Called when etcd was restored. The allocator then no longer matches the cluster, so the
          * owner must close this manager and create a new one. */
@@ -49,10 +49,10 @@ void manager_stop(struct manager *mgr);
 bool manager_is_idle(const struct manager *mgr); /* True if no write is in flight. */
 
 /* True if the initial lists are complete, existing addresses are claimed, and the API server responds.
- * Otherwise appends the reason to @message, which may be NULL. */
+ * Otherwise appends the reason to @message, which may be nullptr. */
 bool manager_is_ready(const struct manager *mgr, struct buf *message);
-/* Returns the synced informer for "services", "namespaces" or "nodes", or NULL if it is not available at the
- * moment. */
+/* Returns the synced informer for "services", "namespaces" or "nodes", or nullptr if it is not available at
+ * the moment. */
 const struct informer *manager_cache(const struct manager *mgr, const char *resource);
 /* Returns the number of Services that are queued or being written. Used by tests. */
 size_t manager_pending_count(const struct manager *mgr);

@@ -10,7 +10,7 @@ enum controller_webhook_mode {
         CONTROLLER_WEBHOOK_ONLY
 };
 
-struct controller_options { /* Strings are borrowed from argv and the environment, and are never NULL. */
+struct controller_options { /* Strings are borrowed from argv and the environment, and are never nullptr. */
         /* Options that MetalLB also has. */
         int port; /* Metrics port; 0 disables metrics. */
         int health_port;

@@ -59,9 +59,9 @@ static void on_kube_closed(void *ctx)
 {
         struct speaker *s = ctx;
 
-        s->kube = NULL;
+        s->kube = nullptr;
         signals_close(&s->signals);
-        uv_close((uv_handle_t *)&s->leave_timer, NULL);
+        uv_close((uv_handle_t *)&s->leave_timer, nullptr);
         memtrim_close(&s->trim);
 }
 
@@ -171,7 +171,7 @@ static int open_telemetry(struct speaker *s, struct err *e)
                 .is_alive = is_alive,
                 .is_ready = is_ready,
                 .ctx = s,
-                .send = s->opt.metrics_plain ? NULL : telemetry_kube_send,
+                .send = s->opt.metrics_plain ? nullptr : telemetry_kube_send,
                 .send_ctx = s->kube,
                 .reg = s->metrics };
 
@@ -216,7 +216,7 @@ static int open_all(struct speaker *s, struct err *e)
         if (r == 0)
                 r = layer2_start(s->layer2, &s->loop, s->metrics, e);
         if (r == 0)
-                r = kube_new(&s->kube, &s->loop, &s->kube_conf, NULL, s->metrics, e);
+                r = kube_new(&s->kube, &s->loop, &s->kube_conf, nullptr, s->metrics, e);
         if (r == 0) {
                 kube_set_read_batching(s->kube, true);
                 r = open_telemetry(s, e);
@@ -265,7 +265,7 @@ static int configure(struct speaker *s)
                 r = tlsopt_parse(
                         &s->tls, s->opt.tls_min_version, s->opt.tls_cipher_suites, s->opt.tls_curves, &e);
         if (r == 0)
-                r = kube_conf_load(&s->kube_conf, s->opt.kubeconfig, NULL, &e);
+                r = kube_conf_load(&s->kube_conf, s->opt.kubeconfig, nullptr, &e);
         if (r == 0 && s->opt.ns[0] == '\0' && s->kube_conf.ns)
                 s->opt.ns = s->kube_conf.ns;
         if (r == 0 && s->opt.ns[0] == '\0')
@@ -333,7 +333,7 @@ int main(int argc, char **argv)
         if (speaker_options_parse(&s.opt, &found, argc, argv, getenv, &e) < 0)
                 return usage(e.text);
         if (found.help)
-                return usage(NULL);
+                return usage(nullptr);
         (void)signal(SIGPIPE, SIG_IGN);
         raise_open_file_limit();
         (void)mallopt(M_ARENA_MAX, 2); /* One malloc arena for each of the two busy threads. */

@@ -6,7 +6,7 @@
 #include "common/base/ip.h"
 #include "speaker/layer2/failover/failover.h"
 
-struct speaker_options { /* The strings point into argv and the environment, and are never NULL. */
+struct speaker_options { /* The strings point into argv and the environment, and are never nullptr. */
         /* Options shared with MetalLB. */
         int port; /* Metrics port; 0 disables metrics. */
         int health_port; /* Health endpoint port on 127.0.0.1; 0 disables the endpoint. */

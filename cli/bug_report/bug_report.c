@@ -46,10 +46,10 @@ struct bug_report_pod {
 
 struct bug_report_list { /* One list request. */
         enum snapshot_kind kind;
-        const char *type, *plural; /* NULL for those of the kind. */
-        const char *ns; /* NULL for all namespaces. */
-        const char *selector; /* A fieldSelector, or NULL. */
-        const char *file; /* NULL to name the file after the resource. */
+        const char *type, *plural; /* nullptr for those of the kind. */
+        const char *ns; /* nullptr for all namespaces. */
+        const char *selector; /* A fieldSelector, or nullptr. */
+        const char *file; /* nullptr to name the file after the resource. */
 };
 
 struct bug_report {
@@ -61,13 +61,13 @@ struct bug_report {
         struct snapshot kept; /* The objects in the archive so far. */
         struct bug_report_pod *pods;
         struct bug_report_notes files, missing;
-        const char *server_version; /* NULL if unknown. */
+        const char *server_version; /* nullptr if unknown. */
         struct buf archive;
         unsigned n_timeouts;
         /* The current request. */
-        struct kube_request *request; /* NULL once it has completed. */
+        struct kube_request *request; /* nullptr once it has completed. */
         const struct bug_report_list *list;
-        struct stream *stream; /* NULL unless the response is a list. */
+        struct stream *stream; /* nullptr unless the response is a list. */
         struct buf body;
         size_t n_items, n_skipped;
         bool timed_out;
@@ -80,7 +80,7 @@ static void add_note(
 {
         struct bug_report_note *n = arena_calloc(b->arena, 1, sizeof(*n));
 
-        *n = (struct bug_report_note){ part, arena_dup(b->arena, reason), denied, NULL };
+        *n = (struct bug_report_note){ part, arena_dup(b->arena, reason), denied, nullptr };
         *(l->last ? &l->last->next : &l->first) = n;
         l->last = n;
         l->n++;
@@ -107,7 +107,7 @@ static void add_file(struct bug_report *b, const char *dir, const char *stem, co
         }
         tar_add(&b->archive, arena_printf(b->arena, BUG_REPORT_DIR "/%s", dir), name, data, len,
                 b->conf->now_s);
-        add_note(b, &b->files, part, NULL, false);
+        add_note(b, &b->files, part, nullptr, false);
 }
 
 /* ---- Requests ---- */
@@ -131,7 +131,7 @@ static void on_done(void *ctx, const struct kube_response *res)
         struct bug_report *b = ctx;
 
         uv_stop(&b->loop);
-        b->request = NULL;
+        b->request = nullptr;
         b->status = res->status;
         b->code = b->timed_out ? -ETIMEDOUT : kube_response_code(res);
         if (b->timed_out)
@@ -179,7 +179,7 @@ static int get(struct bug_report *b, const struct buf *path)
 static int collect_version(struct bug_report *b, struct err *e)
 {
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
-        CLEANUP(json_deletep) cJSON *json = NULL;
+        CLEANUP(json_deletep) cJSON *json = nullptr;
         int r;
 
         buf_adds(&path, "/version");
@@ -191,7 +191,7 @@ static int collect_version(struct bug_report *b, struct err *e)
                 return err_set(
                         e, r, "cannot reach the API server at %s: %s", kube_server(b->kube), b->error.text);
         if (r == 0 && json_parse(&json, buf_str(&b->body), b->body.len) == 0)
-                b->server_version = arena_dup(b->arena, json_str_at(json, "gitVersion", NULL));
+                b->server_version = arena_dup(b->arena, json_str_at(json, "gitVersion", nullptr));
         if (!b->server_version)
                 add_note(b, &b->missing, "Kubernetes version",
                         r < 0 ? b->error.text : "the response has no version", r == ERR_DENIED);
@@ -212,7 +212,7 @@ static bool is_wanted_event(const struct snapshot *s, const struct event *e)
 
         for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
                 if (strcmp(e->involved_kind, snapshot_types[kinds[i]].api->kind) == 0)
-                        return snapshot_find(s, kinds[i], e->involved_ns, e->involved_name) != NULL;
+                        return snapshot_find(s, kinds[i], e->involved_ns, e->involved_name) != nullptr;
         return false;
 }
 
@@ -229,7 +229,7 @@ static bool is_wanted(const struct snapshot *s, enum snapshot_kind kind, const s
                         strcmp(o->name, "kubernetes") == 0 ||
                         (service_of(o)->external_ips && service_of(o)->external_ips[0].family != IP_NONE);
         case SNAP_ENDPOINTSLICE:
-                return snapshot_find(s, SNAP_SERVICE, o->ns, endpointslice_of(o)->service) != NULL;
+                return snapshot_find(s, SNAP_SERVICE, o->ns, endpointslice_of(o)->service) != nullptr;
         case SNAP_POD: return is_component(pod_of(o));
         case SNAP_WORKLOAD:
                 return cli_check_reports_workload(s, o) ||
@@ -283,9 +283,9 @@ static int on_object(void *ctx, const char *bytes, size_t len, bool truncated)
 {
         struct bug_report *b = ctx;
         enum snapshot_kind kind = b->list->kind;
-        CLEANUP(json_deletep) cJSON *json = NULL;
-        CLEANUP(object_freep) struct object *o = NULL;
-        CLEANUP(freep) char *text = NULL;
+        CLEANUP(json_deletep) cJSON *json = nullptr;
+        CLEANUP(object_freep) struct object *o = nullptr;
+        CLEANUP(freep) char *text = nullptr;
         const struct object *kept;
         int r = truncated ? ERR_TOO_BIG : json_parse(&json, bytes, len);
 
@@ -325,7 +325,7 @@ static int request_list(
         buf_reset(&b->body);
         add_type(&b->body, l, "List");
         buf_adds(&b->body, "\"items\":[");
-        kube_path(&path, t->group, t->version, ns, plural, NULL, NULL);
+        kube_path(&path, t->group, t->version, ns, plural, nullptr, nullptr);
         if (l->selector) {
                 buf_adds(&path, "?fieldSelector=");
                 buf_add_url(&path, l->selector);
@@ -505,7 +505,7 @@ static void write_manifest(struct buf *out, const struct bug_report *b, enum cli
 {
         struct encode_doc d = { .first = true };
 
-        encode_open(&d, NULL, '{');
+        encode_open(&d, nullptr, '{');
         encode_string(&d, "file", file);
         encode_int(&d, "format", BUG_REPORT_FORMAT);
         encode_int(&d, "unixTime", b->conf->now_s);
@@ -515,7 +515,7 @@ static void write_manifest(struct buf *out, const struct bug_report *b, enum cli
         encode_string(&d, "kubernetes", b->server_version);
         encode_open(&d, "pods", '[');
         SNAPSHOT_FOREACH (o, &b->kept, SNAP_POD) {
-                encode_open(&d, NULL, '{');
+                encode_open(&d, nullptr, '{');
                 encode_string(&d, "name", o->name);
                 encode_string(&d, "node", pod_of(o)->node);
                 encode_string(&d, "image", pod_of(o)->image);
@@ -525,7 +525,7 @@ static void write_manifest(struct buf *out, const struct bug_report *b, enum cli
         encode_close(&d, '}');
         encode_open(&d, "missing", '[');
         for (const struct bug_report_note *n = b->missing.first; n; n = n->next) {
-                encode_open(&d, NULL, '{');
+                encode_open(&d, nullptr, '{');
                 encode_string(&d, "part", n->part);
                 encode_string(&d, "reason", n->reason);
                 encode_bool(&d, "denied", n->denied);
@@ -534,7 +534,7 @@ static void write_manifest(struct buf *out, const struct bug_report *b, enum cli
         encode_close(&d, ']');
         encode_open(&d, "files", '[');
         for (const struct bug_report_note *n = b->files.first; n; n = n->next)
-                encode_string(&d, NULL, n->part);
+                encode_string(&d, nullptr, n->part);
         encode_close(&d, ']');
         encode_close(&d, '}');
         encode_finish(&d, out, f);
@@ -592,7 +592,7 @@ static int collect(struct bug_report *b, struct err *e)
         b->n_timeouts = MIN(b->n_timeouts, TIMEOUTS_MAX - 1u);
         collect_events(b);
         buf_reset(&b->body);
-        write_manifest(&b->body, b, CLI_FORMAT_JSON, NULL);
+        write_manifest(&b->body, b, CLI_FORMAT_JSON, nullptr);
         tar_add(&b->archive, BUG_REPORT_DIR, "report.json", buf_str(&b->body), b->body.len, b->conf->now_s);
         tar_end(&b->archive);
         return 0;
@@ -610,12 +610,12 @@ static int connect_and_collect(struct bug_report *b, struct err *e)
         if (r < 0)
                 return r;
         (void)uv_timer_init(&b->loop, &b->timer); /* Cannot fail. */
-        r = kube_new(&b->kube, &b->loop, b->conf->kube, NULL, NULL, e);
+        r = kube_new(&b->kube, &b->loop, b->conf->kube, nullptr, nullptr, e);
         if (r == 0) {
                 r = collect(b, e);
-                kube_close(b->kube, on_closed, NULL);
+                kube_close(b->kube, on_closed, nullptr);
         }
-        uv_close((uv_handle_t *)&b->timer, NULL);
+        uv_close((uv_handle_t *)&b->timer, nullptr);
         (void)uv_run(&b->loop, UV_RUN_DEFAULT);
         closed = uv_loop_close(&b->loop);
         assert(closed == 0);

@@ -23,9 +23,9 @@
 
 struct bug_report_conf {
         const struct kube_conf *kube;
-        const char *install_ns; /* NULL to detect it. */
+        const char *install_ns; /* nullptr to detect it. */
         const char *ns_hint; /* See struct snapshot. */
-        const char *path; /* The file to create; "-" for stdout; NULL for a name that contains the time. */
+        const char *path; /* The file to create; "-" for stdout; nullptr for a name that contains the time. */
         int64_t now_s;
         unsigned timeout_s; /* For each request. */
         enum cli_format format; /* Of the summary. */

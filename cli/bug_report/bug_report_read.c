@@ -66,14 +66,14 @@ static int apply_manifest(struct snapshot *s, const cJSON *manifest, struct err 
 
 int bug_report_read(struct snapshot *s, const char *bytes, size_t len, struct err *e)
 {
-        CLEANUP(json_deletep) cJSON *manifest = NULL;
+        CLEANUP(json_deletep) cJSON *manifest = nullptr;
         struct tar_reader reader = { .bytes = bytes, .len = len };
         struct tar_entry entry;
         int r;
 
         while ((r = tar_next(&reader, &entry, e)) > 0) {
                 const char *path = path_in_report(entry.path);
-                CLEANUP(json_deletep) cJSON *list = NULL;
+                CLEANUP(json_deletep) cJSON *list = nullptr;
 
                 if (strcmp(path, "report.json") == 0 && !manifest)
                         r = parse_entry(&manifest, &entry, e);

@@ -43,7 +43,7 @@ static cJSON *member(cJSON *object, const char *key)
 
 static void keep_only(cJSON *object, const char *keys)
 {
-        for (cJSON *item = object ? object->child : NULL, *next; item; item = next) {
+        for (cJSON *item = object ? object->child : nullptr, *next; item; item = next) {
                 next = item->next;
                 if (!item->string || !is_listed(keys, item->string, strlen(item->string)))
                         cJSON_Delete(cJSON_DetachItemViaPointer(object, item));
@@ -57,7 +57,7 @@ static void redact_metadata(cJSON *metadata)
 
         keep_only(metadata,
                 "name namespace uid resourceVersion generation creationTimestamp deletionTimestamp labels annotations ownerReferences finalizers managedFields");
-        for (cJSON *item = annotations ? annotations->child : NULL, *next; item; item = next) {
+        for (cJSON *item = annotations ? annotations->child : nullptr, *next; item; item = next) {
                 bool keep = false;
 
                 next = item->next;
@@ -185,13 +185,13 @@ static void redact_configmap(cJSON *json)
         keep_only(json, "apiVersion kind metadata data");
         keep_only(data, "config.conf ClusterConfiguration");
         cJSON_ArrayForEach (item, data) {
-                CLEANUP(json_deletep) cJSON *conf = NULL;
-                CLEANUP(freep) char *text = NULL;
+                CLEANUP(json_deletep) cJSON *conf = nullptr;
+                CLEANUP(freep) char *text = nullptr;
 
                 if (!cJSON_IsString(item))
                         continue;
-                /* A document that cannot be parsed leaves conf NULL and is dropped. */
-                (void)!yaml_parse(&conf, item->valuestring, strlen(item->valuestring), NULL);
+                /* A document that cannot be parsed leaves conf nullptr and is dropped. */
+                (void)!yaml_parse(&conf, item->valuestring, strlen(item->valuestring), nullptr);
                 keep_only(conf, "mode ipvs networking");
                 text = cJSON_IsObject(conf) ? cJSON_PrintUnformatted(conf) : xstrdup("");
                 set_string(item, text);

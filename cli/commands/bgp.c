@@ -17,7 +17,7 @@ static const char *or_dash(const char *text)
 
 static const char *or_null(const char *text)
 {
-        return text[0] != '\0' ? text : NULL;
+        return text[0] != '\0' ? text : nullptr;
 }
 
 /* ---- Text ---- */
@@ -133,8 +133,8 @@ static void encode_report(struct encode_doc *d, const struct nodereport_session 
         if (r->since_s > 0)
                 encode_int(d, "sinceUnixTime", r->since_s);
         encode_open(d, "families", '[');
-        encode_string(d, NULL, nodereport_session_carries(r, IP_V4) ? "ipv4" : NULL);
-        encode_string(d, NULL, nodereport_session_carries(r, IP_V6) ? "ipv6" : NULL);
+        encode_string(d, nullptr, nodereport_session_carries(r, IP_V4) ? "ipv4" : nullptr);
+        encode_string(d, nullptr, nodereport_session_carries(r, IP_V6) ? "ipv6" : nullptr);
         encode_close(d, ']');
         encode_int(d, "prefixesSent", r->n_prefixes);
         encode_int(d, "restartTimeSeconds", r->restart_time_s);
@@ -150,7 +150,7 @@ void cli_encode_bgp_sessions(struct encode_doc *d, struct model *m, const char *
 {
         encode_open(d, key, '[');
         for (const struct diagnose_bgp_session *s = diagnose_bgp_sessions(m); s; s = s->next) {
-                encode_open(d, NULL, '{');
+                encode_open(d, nullptr, '{');
                 encode_string(d, "node", s->node);
                 encode_string(d, "peer", s->peer);
                 encode_string(d, "address", s->address);
@@ -168,7 +168,7 @@ static void print_document(
 {
         struct encode_doc d = { .first = true };
 
-        encode_open(&d, NULL, '{');
+        encode_open(&d, nullptr, '{');
         encode_string(&d, "namespace", m->snap->ns);
         cli_encode_bgp_sessions(&d, m, "sessions");
         encode_open(&d, "problems", '[');

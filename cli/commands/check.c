@@ -68,8 +68,8 @@ static void check_other_load_balancers(struct check_report *c)
                 check_add_row(c, CHECK_OK, "other controllers", "no other known load balancer was found");
 }
 
-/* Returns the report entry that shows another host using the IP, or NULL. Stores its speaker in @ret_by. As in
- * `why`, only entries about the node that announces the IP now are considered. */
+/* Returns the report entry that shows another host using the IP, or nullptr. Stores its speaker in @ret_by.
+ * As in `why`, only entries about the node that announces the IP now are considered. */
 static const struct nodereport_address *find_conflict(
         const struct model *m, const struct model_address *a, const struct model_speaker **ret_by)
 {
@@ -77,7 +77,7 @@ static const struct nodereport_address *find_conflict(
 
         for (size_t i = 0; i < m->tables->n_nodes; i++) {
                 const struct model_speaker *s = &m->speakers[i];
-                const struct nodereport *r = s->alive ? s->report : NULL;
+                const struct nodereport *r = s->alive ? s->report : nullptr;
 
                 for (size_t k = 0; r && k < r->n_blocked + r->n_anomalies; k++) {
                         const struct nodereport_address *x =
@@ -90,7 +90,7 @@ static const struct nodereport_address *find_conflict(
                                 return x;
                 }
         }
-        return NULL;
+        return nullptr;
 }
 
 static void check_ip_conflicts(struct check_report *c)
@@ -101,7 +101,7 @@ static void check_ip_conflicts(struct check_report *c)
         for (size_t i = 0; i < c->model->tables->n_nodes; i++)
                 any_report |= c->model->speakers[i].alive && c->model->speakers[i].report;
         for (const struct model_address *a = c->model->addresses; a; a = a->hh.next) {
-                const struct model_speaker *by = NULL;
+                const struct model_speaker *by = nullptr;
                 const struct nodereport_address *x = find_conflict(c->model, a, &by);
                 char ip[IP_TEXT_MAX];
 
@@ -126,7 +126,7 @@ static int check_advertisements(struct check_report *c)
 {
         struct model *m = c->model;
         const struct snapshot_list *l = m->snap->lists;
-        CLEANUP(announced_speakers_fini) struct announced_speakers speakers = { .arena = NULL };
+        CLEANUP(announced_speakers_fini) struct announced_speakers speakers = { .arena = nullptr };
         const struct diagnose_l2adv_input input = diagnose_l2adv_input_of(m->snap, &speakers);
         struct diagnose_l2adv_result result;
         const char *kinds = diagnose_advertisement_kinds(m->bgp.is_used);

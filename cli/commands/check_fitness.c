@@ -33,7 +33,7 @@ static const struct nodereport *checker_report(const struct model *m, size_t nod
 {
         const struct nodereport *r = m->speakers[node].report;
 
-        return m->speakers[node].alive && r && r->format >= 2 && r->has_memberlist ? r : NULL;
+        return m->speakers[node].alive && r && r->format >= 2 && r->has_memberlist ? r : nullptr;
 }
 
 /* Returns the IPs for which @r reports the fitness @f. */

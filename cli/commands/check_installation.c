@@ -79,7 +79,7 @@ static struct check_rbac_counts check_component_permissions(
 
 static void check_permissions(struct check_report *c, const struct cli_check_probes *probes)
 {
-        static const char *const unchecked[2][2] = { { NULL, "speakers" },
+        static const char *const unchecked[2][2] = { { nullptr, "speakers" },
                 { "the controller", "controller and speakers" } };
         const bool has_speakers = !c->model->speakers_disabled;
         struct check_rbac_counts controller, speaker = { 0 };
@@ -232,7 +232,7 @@ static bool check_webhooks(struct check_report *c)
                 SNAPSHOT_FOREACH (e, s, SNAP_ENDPOINTSLICE)
                         usable |= strcmp(e->ns, s->ns) == 0 &&
                                 strcmp(endpointslice_of(e)->service, slash + 1) == 0 &&
-                                eligibility_count_endpoints(endpointslice_of(e), NULL) > 0;
+                                eligibility_count_endpoints(endpointslice_of(e), nullptr) > 0;
                 if (!snapshot_summary_of(o)->is_ok)
                         check_add_row(c, CHECK_FAIL, "webhook",
                                 "%s has no caBundle, so pools cannot be changed. Check the controller's log",

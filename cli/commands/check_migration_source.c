@@ -60,7 +60,7 @@ static const char *external_ns_of(const struct snapshot_summary *speakers)
         const char *ns = speakers->frrk8s_ns;
         bool is_other = ns[0] != '\0' && strcmp(ns, speakers->meta.ns) != 0;
 
-        return is_other ? ns : NULL;
+        return is_other ? ns : nullptr;
 }
 
 struct migration_source migration_source_of(const struct model *m)

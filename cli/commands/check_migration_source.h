@@ -6,12 +6,12 @@
 #include "common/diagnose/model.h"
 
 struct migration_source {
-        /* The DaemonSet of the speakers in the install namespace. NULL if not found. */
+        /* The DaemonSet of the speakers in the install namespace. nullptr if not found. */
         const struct snapshot_summary *speakers;
         bool is_metallb; /* At least one speaker is MetalLB's. The fields below describe it. */
         enum bgp_mode mode;
         bool is_0_14;
-        const char *external_ns; /* The namespace of an FRR-K8s that was installed separately, or NULL. */
+        const char *external_ns; /* The namespace of an FRR-K8s that was installed separately, or nullptr. */
         /* With --frrk8s-secret-passthrough, the Secrets are in the namespace of FRR-K8s. */
         bool passes_secrets;
 };

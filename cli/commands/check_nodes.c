@@ -11,7 +11,7 @@
 #define PORT_TOPIC "port 7946" /* Scripts match this topic, so it is the same for every memberlist port. */
 
 /* Describes a node whose speaker reports that the kernel replies for an IP that another node announces.
- * Returns NULL if there is no such report. */
+ * Returns nullptr if there is no such report. */
 static const char *describe_kernel_reply(struct model *m)
 {
         for (size_t i = 0; i < m->tables->n_nodes; i++) {
@@ -24,7 +24,7 @@ static const char *describe_kernel_reply(struct model *m)
                                         ip_format(&s->report->anomalies[k].ip, ip),
                                         diagnose_describe_selftest(m, s, &s->report->anomalies[k]));
         }
-        return NULL;
+        return nullptr;
 }
 
 /* True if there is a live speaker, and each has a report, which would name the replies of its kernel. */
@@ -45,8 +45,8 @@ static void check_kube_proxy(struct check_report *c)
         const struct object *o = snapshot_find(c->model->snap, SNAP_CONFIGMAP, "kube-system", "kube-proxy");
         const char *text = o ? snapshot_summary_of(o)->text : "",
                    *kernel_reply = describe_kernel_reply(c->model), *mode;
-        CLEANUP(json_deletep) cJSON *conf = NULL;
-        bool known = text[0] != '\0' && yaml_parse(&conf, text, strlen(text), NULL) == 0, strict = false;
+        CLEANUP(json_deletep) cJSON *conf = nullptr;
+        bool known = text[0] != '\0' && yaml_parse(&conf, text, strlen(text), nullptr) == 0, strict = false;
 
         mode = json_str_at(conf, "mode", "");
         (void)json_bool(json_at(conf, "ipvs"), "strictARP", &strict);

@@ -9,9 +9,10 @@ struct check_rbac_rule {
         const char *component; /* "controller" or "speaker". */
         const char *verbs; /* Space-separated verbs, such as "list watch". */
         const char *group, *resource; /* API group and resource, such as "" and "services/status". */
-        const char *name; /* The resource name that the rule is limited to; NULL for all objects. */
+        const char *name; /* The resource name that the rule is limited to; nullptr for all objects. */
         bool namespaced; /* The permission is needed only in the install namespace, not cluster-wide. */
-        /* Describes the effect if the permission is missing; NULL if the component cannot work without it. */
+        /* Describes the effect if the permission is missing; nullptr if the component cannot work without
+         * it. */
         const char *impact;
 };
 
@@ -26,6 +27,6 @@ extern const struct check_rbac_rule check_rbac_rules[CHECK_RBAC_N_PROBES];
 /* Returns true if the permission is not needed with --bgp=false. */
 bool check_rbac_is_bgp(const struct check_rbac_rule *r);
 
-/* Returns verb number @i of the rule and stores its length in @ret_len. Returns NULL if the rule has fewer
+/* Returns verb number @i of the rule and stores its length in @ret_len. Returns nullptr if the rule has fewer
  * verbs. */
 const char *check_rbac_verb(const struct check_rbac_rule *r, unsigned i, size_t *ret_len);

@@ -30,7 +30,7 @@ void check_add_row(struct check_report *c, enum check_level level, const char *t
         va_start(ap, fmt);
         (void)vsnprintf(text, sizeof(text), fmt, ap); /* A message that is too long is truncated. */
         va_end(ap);
-        *row = (struct check_row){ level, topic, bounded_dup(c->model->arena, text), NULL };
+        *row = (struct check_row){ level, topic, bounded_dup(c->model->arena, text), nullptr };
         *(c->last ? &c->last->next : &c->first) = row;
         c->last = row;
         c->worst = MAX(c->worst, level);
@@ -40,12 +40,12 @@ static void print_document(struct cli_output *out, const struct check_report *c)
 {
         struct encode_doc d = { .first = true };
 
-        encode_open(&d, NULL, '{');
+        encode_open(&d, nullptr, '{');
         encode_string(&d, "namespace", c->model->snap->ns);
         encode_bool(&d, "failed", c->worst == CHECK_FAIL);
         encode_open(&d, "checks", '[');
         for (const struct check_row *row = c->first; row; row = row->next) {
-                encode_open(&d, NULL, '{');
+                encode_open(&d, nullptr, '{');
                 encode_string(&d, "result", levels[row->level].json_name);
                 encode_string(&d, "topic", row->topic);
                 encode_string(&d, "text", row->text);

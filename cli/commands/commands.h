@@ -26,8 +26,8 @@ enum cli_exit_code { /* Process exit codes. */
 
 /* `why`, `who`, `pools`, `speakers`, `bgp` and `check` write in the format out->format.
  *
- * cli_cmd_why() explains the Services in @ns that have the name or IP @name. If @ns is NULL, it searches all
- * namespaces. */
+ * cli_cmd_why() explains the Services in @ns that have the name or IP @name. If @ns is nullptr, it searches
+ * all namespaces. */
 int cli_cmd_why(
         struct cli_output *out, struct model *m, const char *ns, const char *name, struct err *e) MUST_CHECK;
 int cli_cmd_who(struct cli_output *out, struct model *m, const char *address, struct err *e) MUST_CHECK;
@@ -53,7 +53,7 @@ struct cli_check_probes {
         char dry_run_message[512]; /* Error message from the response to the dry run. */
 };
 /* Runs the `check` command, which looks for anything that would prevent MetalLB from working. @probes is
- * NULL if the snapshot was loaded from files. */
+ * nullptr if the snapshot was loaded from files. */
 int cli_cmd_check(struct cli_output *out, struct model *m, const struct cli_check_probes *probes,
         struct err *e) MUST_CHECK;
 
@@ -65,6 +65,6 @@ bool cli_check_reports_workload(const struct snapshot *s, const struct object *o
  * read pods: ...)". @kinds is the bitmask (1u << enum snapshot_kind) of the kinds that the command uses. */
 void cli_print_missing_data(struct cli_output *out, const struct snapshot *s, unsigned kinds);
 #define CLI_N_MISSING_DATA_NOTES (SNAP_KINDS + 2)
-/* Returns the text of line @i among those that cli_print_missing_data() can print, or NULL if that line does
- * not apply. @i must be less than CLI_N_MISSING_DATA_NOTES. */
+/* Returns the text of line @i among those that cli_print_missing_data() can print, or nullptr if that line
+ * does not apply. @i must be less than CLI_N_MISSING_DATA_NOTES. */
 const char *cli_missing_data_note(struct arena *a, const struct snapshot *s, unsigned kinds, size_t i);

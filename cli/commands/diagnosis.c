@@ -92,7 +92,7 @@ static void encode_candidates(
                 for (size_t i = 0; i < m->tables->n_nodes; i++) {
                         if (a->l2.election.node_results[i].rank != rank)
                                 continue;
-                        encode_open(d, NULL, '{');
+                        encode_open(d, nullptr, '{');
                         encode_string(d, "node", m->speakers[i].node);
                         encode_string(d, "fitness", diagnose_fitness_name(m, a, i));
                         encode_close(d, '}');
@@ -109,9 +109,9 @@ static void encode_moves(struct encode_doc *d, const struct model *m, const stru
         for (size_t i = 0; i < moves.n; i++) {
                 const struct nodereport_move *move = moves.v[i].move;
 
-                encode_open(d, NULL, '{');
+                encode_open(d, nullptr, '{');
                 encode_int(d, "unixTime", move->at_s);
-                encode_string(d, "from", move->from[0] ? move->from : NULL);
+                encode_string(d, "from", move->from[0] ? move->from : nullptr);
                 encode_string(d, "to", moves.v[i].to);
                 encode_string(d, "cause", move->cause);
                 encode_close(d, '}');
@@ -127,7 +127,7 @@ static void encode_bgp_nodes(struct encode_doc *d, const struct diagnose_address
                 return;
         encode_open(d, "bgpNodes", '[');
         for (size_t i = 0; i < nodes->n; i++)
-                encode_string(d, NULL, nodes->v[i]);
+                encode_string(d, nullptr, nodes->v[i]);
         encode_close(d, ']');
 }
 
@@ -156,10 +156,10 @@ void cli_encode_service(struct encode_doc *d, struct model *m, const struct diag
                 const struct diagnose_address_result *a = &result->addresses[k];
                 struct spread_group group;
 
-                encode_open(d, NULL, '{');
+                encode_open(d, nullptr, '{');
                 encode_string(d, "ip", a->text);
-                encode_string(d, "pool", a->pool ? (*a->pool->object)->name : NULL);
-                encode_string(d, "elected", a->l2.elected[0] ? a->l2.elected : NULL);
+                encode_string(d, "pool", a->pool ? (*a->pool->object)->name : nullptr);
+                encode_string(d, "elected", a->l2.elected[0] ? a->l2.elected : nullptr);
                 encode_string(d, "announcedBy", announcement_first_node(&a->announcers));
                 encode_string(d, "reason", announce_reason_name(reason_of(m, a)));
                 encode_bgp_nodes(d, a);

@@ -52,7 +52,7 @@ void encode_int(struct encode_doc *d, const char *key, int64_t n)
 void encode_problem(
         struct encode_doc *d, enum diagnose_level level, const char *kind, const char *name, const char *text)
 {
-        encode_open(d, NULL, '{');
+        encode_open(d, nullptr, '{');
         encode_string(d, "level", level == DIAGNOSE_ERROR ? "bad" : "warning");
         encode_string(d, "kind", kind);
         encode_string(d, "name", name);
@@ -133,7 +133,7 @@ static void add_yaml(struct buf *out, const cJSON *v, int indent, bool at_dash)
 
 void encode_finish(struct encode_doc *d, struct buf *out, enum cli_format f)
 {
-        CLEANUP(json_deletep) cJSON *tree = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
         int r = json_parse(&tree, buf_str(&d->text), d->text.len);
 
         assert(r == 0); /* The caller has closed every bracket, and all strings are escaped. */

@@ -12,10 +12,10 @@ struct encode_doc {
 
 void encode_fini(struct encode_doc *d); /* Discards the document. Idempotent. */
 
-/* Opens an object ('{') or an array ('['). @key is NULL inside an array. */
+/* Opens an object ('{') or an array ('['). @key is nullptr inside an array. */
 void encode_open(struct encode_doc *d, const char *key, char bracket);
 void encode_close(struct encode_doc *d, char bracket); /* Closes an object ('}') or an array (']'). */
-/* Adds a string, or nothing if @text is NULL. */
+/* Adds a string, or nothing if @text is nullptr. */
 void encode_string(struct encode_doc *d, const char *key, const char *text);
 void encode_int(struct encode_doc *d, const char *key, int64_t n);
 void encode_bool(struct encode_doc *d, const char *key, bool b);

@@ -34,25 +34,25 @@ static const char *note_about_list(
         if (s->lists[kind].state == SNAP_FAILED)
                 return bounded_printf(a, "%s could not be read: %s", plural, s->lists[kind].error);
         if (!is_missing_from_files)
-                return NULL;
+                return nullptr;
         if (kind == SNAP_ENDPOINTSLICE)
                 return "the files contain no EndpointSlice: every Service is assumed to have endpoints on every node";
         if (kind == SNAP_L2STATUS && any_service_has_ip(s))
                 return "the files contain no ServiceL2Status: either no node announces a Service, or these objects were not saved";
-        return NULL;
+        return nullptr;
 }
 
 const char *cli_missing_data_note(struct arena *a, const struct snapshot *s, unsigned kinds, size_t i)
 {
         assert(i < CLI_N_MISSING_DATA_NOTES);
         if (i < SNAP_KINDS)
-                return matters(s, i) ? note_about_list(a, s, kinds, i) : NULL;
+                return matters(s, i) ? note_about_list(a, s, kinds, i) : nullptr;
         if (i == SNAP_KINDS && s->n_undecodable > 0)
                 return bounded_printf(
                         a, "%zu objects could not be decoded and are ignored", s->n_undecodable);
         if (i == SNAP_KINDS + 1 && s->class_unknown)
                 return "the loadBalancerClass of this installation is unknown. Pass it with --lb-class";
-        return NULL;
+        return nullptr;
 }
 
 void cli_print_missing_data(struct cli_output *out, const struct snapshot *s, unsigned kinds)
@@ -69,7 +69,7 @@ void cli_finish_document(struct cli_output *out, struct encode_doc *d, const str
 {
         encode_open(d, "notes", '[');
         for (size_t i = 0; i < CLI_N_MISSING_DATA_NOTES; i++)
-                encode_string(d, NULL, cli_missing_data_note(m->arena, m->snap, 0, i));
+                encode_string(d, nullptr, cli_missing_data_note(m->arena, m->snap, 0, i));
         encode_close(d, ']');
         encode_close(d, '}');
         encode_finish(d, out->buf, out->format);

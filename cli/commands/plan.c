@@ -42,7 +42,7 @@ static const struct {
 struct cli_plan_change {
         const char *key, *ns, *name;
         enum cli_change_kind kind;
-        /* text describes the change. before and after are the old and the new value, or NULL if there is
+        /* text describes the change. before and after are the old and the new value, or nullptr if there is
          * none. */
         const char *text, *before, *after;
 };
@@ -98,7 +98,7 @@ static void claim_only(void *ctx, const char *key)
         assert(s);
         ns = snapshot_find(&c->proposed, SNAP_NAMESPACE, "", s->object->meta.ns);
         plan_claim_only(c->old_model.ipam, &(struct plan_conf){ .lb_class = c->current->lb_class },
-                &(struct plan_input){ s->object, ns ? &ns->labels : NULL }, 0);
+                &(struct plan_input){ s->object, ns ? &ns->labels : nullptr }, 0);
 }
 
 static void mark_changed_namespaces(struct cli_plan *c)
@@ -126,7 +126,7 @@ static void set_new_configuration(struct cli_plan *c)
                 const struct object *ns = snapshot_find(&c->proposed, SNAP_NAMESPACE, "", o->ns);
 
                 plan_reserve_external_ips(
-                        c->old_model.ipam, &(struct plan_input){ service_of(o), ns ? &ns->labels : NULL });
+                        c->old_model.ipam, &(struct plan_input){ service_of(o), ns ? &ns->labels : nullptr });
         }
         mark_changed_namespaces(c);
         ipam_confirm_owners(c->old_model.ipam, claim_only, c);
@@ -317,8 +317,8 @@ static void compare_addresses(struct cli_plan *c, const struct model_service *s,
 
         if (is_same(a, b) || is_same(a, &c->baseline[i]))
                 return;
-        before = b->n > 0 ? format_allocation(c, b) : NULL;
-        after = a->n > 0 ? format_allocation(c, a) : NULL;
+        before = b->n > 0 ? format_allocation(c, b) : nullptr;
+        after = a->n > 0 ? format_allocation(c, a) : nullptr;
         if (lost.n == 0)
                 add_change(c, s, ASSIGNED, before, after, format_allocation(c, &gained));
         else if (gained.n == 0)
@@ -330,16 +330,16 @@ static void compare_addresses(struct cli_plan *c, const struct model_service *s,
                         c, s, RENUMBERED, before, after, bounded_printf(c->arena, "%s -> %s", before, after));
 }
 
-/* Finds the highest-ranked candidate whose link is up. *ret is NULL if there is none. Failback delays are
+/* Finds the highest-ranked candidate whose link is up. *ret is nullptr if there is none. Failback delays are
  * ignored, because the plan shows the lasting effect of a change. */
 static int first_usable_candidate(struct model *m, const struct model_claim *c, const char **ret)
 {
         CLEANUP(arena_freep) struct arena *scratch = arena_new(1024);
         struct model_election e;
         uint32_t best = UINT32_MAX;
-        int r = model_elect(m, scratch, c->address, NULL, &e);
+        int r = model_elect(m, scratch, c->address, nullptr, &e);
 
-        *ret = NULL;
+        *ret = nullptr;
         if (r < 0 || model_claim_reason(&e, c) != REASON_ANNOUNCED)
                 return r;
         for (size_t i = 0; i < m->tables->n_nodes; i++) {
@@ -358,7 +358,7 @@ static const struct model_claim *find_claim(const struct model_service *s, const
         for (size_t i = 0; s && i < s->n_claims; i++)
                 if (ip_equal(&s->claims[i].ip, ip))
                         return &s->claims[i];
-        return NULL;
+        return nullptr;
 }
 
 static int add_withdrawal(struct cli_plan *c, const struct model_service *old_svc,
@@ -370,20 +370,20 @@ static int add_withdrawal(struct cli_plan *c, const struct model_service *old_sv
         int r;
 
         if (plan_bgp_hash_routes(&c->new_model, new_claim) != 0) {
-                add_change(c, old_svc, WITHDRAWN, before, NULL,
+                add_change(c, old_svc, WITHDRAWN, before, nullptr,
                         bounded_printf(
                                 c->arena, "%s by layer 2; BGP announces it", ip_format(&new_claim->ip, ip)));
                 return 0;
         }
         r = diagnose_service(&result, &c->new_model, new_svc);
         if (r == 0)
-                add_change(c, old_svc, WITHDRAWN, before, NULL,
+                add_change(c, old_svc, WITHDRAWN, before, nullptr,
                         bounded_dup(
                                 c->arena, diagnose_claim_summary(&c->new_model, &result, new_claim, &level)));
         return r;
 }
 
-/* NULL stands for no node. */
+/* nullptr stands for no node. */
 static bool is_same_node(const char *a, const char *b)
 {
         return a && b ? strcmp(a, b) == 0 : a == b;
@@ -419,7 +419,7 @@ static int compare_announcer(struct cli_plan *c, const struct model_service *old
                 add_change(c, old_svc, MOVED, old_node, new_node,
                         bounded_printf(c->arena, "%s: %s -> %s", ip, old_node, new_node));
         else
-                add_change(c, old_svc, ANNOUNCED, NULL, new_node,
+                add_change(c, old_svc, ANNOUNCED, nullptr, new_node,
                         bounded_printf(c->arena, "%s by %s", ip, new_node));
         return 0;
 }
@@ -459,10 +459,11 @@ static void compare_routes(
         before = plan_bgp_describe_routes(&c->old_model, old_claim);
         after = plan_bgp_describe_routes(&c->new_model, new_claim);
         if (before[0] == '\0')
-                add_change(c, new_svc, ANNOUNCED, NULL, after, bounded_printf(c->arena, "by BGP: %s", after));
-        else if (after[0] == '\0')
                 add_change(
-                        c, new_svc, WITHDRAWN, before, NULL, bounded_printf(c->arena, "by BGP: %s", before));
+                        c, new_svc, ANNOUNCED, nullptr, after, bounded_printf(c->arena, "by BGP: %s", after));
+        else if (after[0] == '\0')
+                add_change(c, new_svc, WITHDRAWN, before, nullptr,
+                        bounded_printf(c->arena, "by BGP: %s", before));
         else
                 add_change(c, new_svc, REROUTED, before, after,
                         bounded_printf(c->arena, "%s -> %s", before, after));
@@ -577,12 +578,12 @@ static void encode_sessions(struct encode_doc *d, const struct cli_plan *c)
 {
         encode_open(d, "bgpSessions", '[');
         for (const struct plan_bgp_session_change *s = c->sessions; s; s = s->next) {
-                encode_open(d, NULL, '{');
+                encode_open(d, nullptr, '{');
                 encode_string(d, "peer", s->peer);
                 encode_string(d, "change", s->change);
                 encode_open(d, "nodes", '[');
                 for (size_t i = 0; i < s->nodes.n; i++)
-                        encode_string(d, NULL, s->nodes.v[i]);
+                        encode_string(d, nullptr, s->nodes.v[i]);
                 encode_close(d, ']');
                 encode_close(d, '}');
         }
@@ -646,7 +647,7 @@ static void print_document(const struct cli_plan *c, enum cli_format f)
         bool uses_bgp = c->old_model.bgp.is_used || c->new_model.bgp.is_used;
         size_t n_kinds = uses_bgp ? N_CHANGE_KINDS : REROUTED;
 
-        encode_open(&d, NULL, '{');
+        encode_open(&d, nullptr, '{');
         encode_bool(&d, "changes", has_changes(c));
         encode_open(&d, "summary", '{');
         for (size_t i = 0; i < n_kinds; i++)
@@ -656,7 +657,7 @@ static void print_document(const struct cli_plan *c, enum cli_format f)
         for (size_t i = 0; i < c->n; i++) {
                 const struct cli_plan_change *x = &c->changes[i];
 
-                encode_open(&d, NULL, '{');
+                encode_open(&d, nullptr, '{');
                 encode_string(&d, "namespace", x->ns);
                 encode_string(&d, "name", x->name);
                 encode_string(&d, "change", change_names[x->kind].json_name);
@@ -671,10 +672,10 @@ static void print_document(const struct cli_plan *c, enum cli_format f)
         plan_ignored_encode(&d, &c->files);
         encode_open(&d, "notes", '[');
         for (const struct plan_apply_note *n = c->files.notes; n; n = n->next)
-                encode_string(&d, NULL, n->text);
+                encode_string(&d, nullptr, n->text);
         for (size_t i = 0; i < CLI_N_MISSING_DATA_NOTES; i++)
-                encode_string(&d, NULL, cli_missing_data_note(c->arena, c->current, ~0u, i));
-        encode_string(&d, NULL, c->ignored);
+                encode_string(&d, nullptr, cli_missing_data_note(c->arena, c->current, ~0u, i));
+        encode_string(&d, nullptr, c->ignored);
         encode_close(&d, ']');
         encode_close(&d, '}');
         encode_finish(&d, c->out->buf, f);
@@ -766,6 +767,6 @@ int cli_cmd_plan(struct cli_output *out, const struct snapshot *current, const s
                 r = run_plan(&c, f, e);
         model_fini(&c.old_model);
         model_fini(&c.new_model);
-        out->arena = NULL;
+        out->arena = nullptr;
         return r;
 }

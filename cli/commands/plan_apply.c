@@ -85,7 +85,7 @@ static struct plan_apply_name *find_name(
         const struct plan_apply_index *index = &apply->indexes[kind];
         const struct plan_apply_name key = { .name = name };
 
-        return index->n > 0 ? bsearch(&key, index->v, index->n, sizeof(key), compare_names) : NULL;
+        return index->n > 0 ? bsearch(&key, index->v, index->n, sizeof(key), compare_names) : nullptr;
 }
 
 static void build_index(struct plan_apply *apply, enum snapshot_kind kind)
@@ -215,7 +215,7 @@ static int validate_overlap(struct plan_apply *apply, const struct snapshot_list
  * ranges. */
 static void note_blocked_pools(struct plan_apply *apply, const struct snapshot_list *l)
 {
-        CLEANUP(ipam_freep) struct ipam *m = NULL;
+        CLEANUP(ipam_freep) struct ipam *m = nullptr;
         const struct pool **v = arena_calloc(apply->arena, l->n + 1, sizeof(const struct pool *));
         const struct ipam_conf conf = { 0 };
         struct ipam_pool_info info;
@@ -259,7 +259,7 @@ static const char *error_of_pool(struct arena *a, const struct pool *p)
 static const char *error_of(struct arena *a, const struct object *o, enum snapshot_kind kind)
 {
         if (snapshot_kind_is_bgp(kind)) /* plan_bgp_validate() checks these. */
-                return NULL;
+                return nullptr;
         return kind == SNAP_POOL ? error_of_pool(a, pool_of(o)) : l2adv_config_error(l2adv_of(o));
 }
 
@@ -285,7 +285,7 @@ static int apply_one(
                         name, o->name, apply->current->ns, o->ns);
         if (error)
                 return err_set(e, -EINVAL, "%s %s would be rejected: %s", name, o->name, error);
-        set_server_metadata(apply, o, at == SIZE_MAX ? NULL : l->v[at], files->n - i);
+        set_server_metadata(apply, o, at == SIZE_MAX ? nullptr : l->v[at], files->n - i);
         if (kind == SNAP_POOL)
                 r = validate_overlap(apply, l, pool_of(o), at, e);
         if (r < 0)
@@ -371,7 +371,7 @@ static size_t find_service(const struct snapshot_list *l, const struct object *o
         return at;
 }
 
-/* Returns a copy of @s that is in @group, or in no group if that is NULL. */
+/* Returns a copy of @s that is in @group, or in no group if that is nullptr. */
 static const struct object *with_spread_group(struct arena *a, const struct service *s, const char *group)
 {
         struct service *copy = arena_calloc(a, 1, sizeof(*copy));
@@ -460,7 +460,7 @@ static int apply_all_kinds(struct plan_apply *apply, struct snapshot *proposed, 
         apply->ranges = &ranges;
         for (size_t i = 0; i < ARRAY_LEN(applied_kinds) && r == 0; i++)
                 r = apply_kind(apply, &proposed->lists[applied_kinds[i]], applied_kinds[i], e);
-        apply->ranges = NULL;
+        apply->ranges = nullptr;
         return r;
 }
 

@@ -241,7 +241,7 @@ static const struct bgpconf_entry *find_peer(const struct model *m, size_t node,
         for (size_t i = 0; i < n->n_peers; i++)
                 if (strcmp(n->peers[i]->latest->name, name) == 0)
                         return n->peers[i];
-        return NULL;
+        return nullptr;
 }
 
 static enum plan_bgp_effect effect_on(
@@ -284,7 +284,7 @@ static struct plan_bgp_session_change *compare_peer(const struct model *before, 
                         continue;
                 change = arena_calloc(after->arena, 1, sizeof(*change));
                 *change = (struct plan_bgp_session_change){ peer, names[effect],
-                        { arena_sort(after->arena, nodes, n), n }, NULL };
+                        { arena_sort(after->arena, nodes, n), n }, nullptr };
                 last->next = change;
                 last = change;
         }
@@ -294,7 +294,7 @@ static struct plan_bgp_session_change *compare_peer(const struct model *before, 
 const struct plan_bgp_session_change *plan_bgp_compare_sessions(
         const struct model *before, struct model *after)
 {
-        struct plan_bgp_session_change head = { .next = NULL }, *last = &head;
+        struct plan_bgp_session_change head = { .next = nullptr }, *last = &head;
 
         assert(before->tables->n_nodes == after->tables->n_nodes);
         SNAPSHOT_FOREACH (o, before->snap, SNAP_BGPPEER)

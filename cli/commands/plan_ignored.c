@@ -28,7 +28,7 @@ const char *plan_ignored_describe(struct model *m, const struct plan_apply *appl
         const bool has_both = services[0] != '\0' && nodes[0] != '\0';
 
         if (!ignores_any(apply->files))
-                return NULL;
+                return nullptr;
         return bounded_printf(m->arena, "ignored in the files: %s%s%s%s", services,
                 apply->compares_spread_groups ? " (except for the spread group)" : "", has_both ? "; " : "",
                 nodes);
@@ -37,9 +37,9 @@ const char *plan_ignored_describe(struct model *m, const struct plan_apply *appl
 static void encode_kind(struct encode_doc *d, const struct snapshot *files, enum snapshot_kind kind)
 {
         SNAPSHOT_FOREACH (o, files, kind) {
-                encode_open(d, NULL, '{');
+                encode_open(d, nullptr, '{');
                 encode_string(d, "kind", snapshot_types[kind].api->kind);
-                encode_string(d, "namespace", o->ns[0] != '\0' ? o->ns : NULL);
+                encode_string(d, "namespace", o->ns[0] != '\0' ? o->ns : nullptr);
                 encode_string(d, "name", o->name);
                 encode_close(d, '}');
         }

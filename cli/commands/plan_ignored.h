@@ -5,7 +5,8 @@
 #include "cli/commands/encode.h"
 #include "cli/commands/plan_apply.h"
 
-/* Returns a line such as "ignored in the files: Service shop/web; Node n1" in m->arena, or NULL if there are none. */
+/* Returns a line such as "ignored in the files: Service shop/web; Node n1" in m->arena, or nullptr if there
+ * are none. */
 const char *plan_ignored_describe(struct model *m, const struct plan_apply *apply);
 /* Adds the member "ignored", which lists all of them, unless there are none. */
 void plan_ignored_encode(struct encode_doc *d, const struct plan_apply *apply);

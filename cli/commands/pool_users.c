@@ -42,7 +42,7 @@ static const char *access_of(const struct model *m, const struct pool *p, const 
         const struct object *o = snapshot_find(m->snap, SNAP_NAMESPACE, "", ns);
         const bool lacks_labels = p->ns_selectors.n > 0 && !snapshot_knows(m->snap, SNAP_NAMESPACE);
 
-        if (ipam_pool_allows_namespace(m->ipam, p->meta.name, ns, o ? &o->labels : NULL))
+        if (ipam_pool_allows_namespace(m->ipam, p->meta.name, ns, o ? &o->labels : nullptr))
                 return "yes";
         return lacks_labels ? "unknown" : "no";
 }
@@ -64,7 +64,7 @@ static void encode_selectors(struct encode_doc *d, const char *key, const struct
                 return;
         encode_open(d, key, '[');
         for (size_t i = 0; i < l->n; i++)
-                encode_string(d, NULL, selector_text(l->v[i]));
+                encode_string(d, nullptr, selector_text(l->v[i]));
         encode_close(d, ']');
 }
 
@@ -75,7 +75,7 @@ void pool_users_encode(struct encode_doc *d, const struct model *m, const struct
         if (p->namespaces.n > 0) {
                 encode_open(d, "namespaces", '[');
                 for (size_t i = 0; i < p->namespaces.n; i++)
-                        encode_string(d, NULL, p->namespaces.v[i]);
+                        encode_string(d, nullptr, p->namespaces.v[i]);
                 encode_close(d, ']');
         }
         encode_selectors(d, "namespaceSelectors", &p->ns_selectors);

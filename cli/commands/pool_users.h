@@ -9,5 +9,5 @@
 const char *pool_users_describe_namespaces(struct model *m, const struct pool *p);
 /* Says whether the Services in @ns may use the pool: "no", "unknown", or "yes" with any further conditions. */
 const char *pool_users_describe_access(struct model *m, const struct pool *p, const char *ns);
-/* Adds the fields of spec.serviceAllocation that are set, and the member "usable" unless @ns is NULL. */
+/* Adds the fields of spec.serviceAllocation that are set, and the member "usable" unless @ns is nullptr. */
 void pool_users_encode(struct encode_doc *d, const struct model *m, const struct pool *p, const char *ns);

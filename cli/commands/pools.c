@@ -48,7 +48,7 @@ static void encode_bgp_advertisements(struct encode_doc *d, const struct model *
                 bool advertises = !l->v[i].error && bgpadv_selects_pool(bgpadv_of(l->v[i].latest), pool);
 
                 if (advertises)
-                        encode_string(d, NULL, l->v[i].latest->name);
+                        encode_string(d, nullptr, l->v[i].latest->name);
         }
         encode_close(d, ']');
 }
@@ -57,19 +57,19 @@ static void encode_pool_spec(struct encode_doc *d, const struct model *m, const 
 {
         encode_open(d, "addresses", '[');
         for (size_t i = 0; i < pool_of(pool)->addresses.n; i++)
-                encode_string(d, NULL, pool_of(pool)->addresses.v[i]);
+                encode_string(d, nullptr, pool_of(pool)->addresses.v[i]);
         encode_close(d, ']');
         encode_open(d, "advertisedBy", '[');
         SNAPSHOT_FOREACH (o, m->snap, SNAP_L2ADV)
                 if (!l2adv_of(o)->error && l2adv_selects_pool(l2adv_of(o), pool))
-                        encode_string(d, NULL, o->name);
+                        encode_string(d, nullptr, o->name);
         encode_close(d, ']');
         if (m->bgp.is_used)
                 encode_bgp_advertisements(d, m, pool);
 }
 
 /* Lists the addresses of @pool that are set aside because another host uses them: in the document @d, or as
- * lines of @out if @d is NULL. */
+ * lines of @out if @d is nullptr. */
 static void list_set_aside(
         struct cli_output *out, struct encode_doc *d, struct model *m, const struct object *pool)
 {
@@ -83,7 +83,7 @@ static void list_set_aside(
                                 ip_format(&ip, text), mac);
                         continue;
                 }
-                encode_open(d, NULL, '{');
+                encode_open(d, nullptr, '{');
                 encode_string(d, "ip", ip_format(&ip, text));
                 encode_string(d, "mac", mac);
                 encode_close(d, '}');
@@ -123,7 +123,7 @@ void cli_encode_pools(struct encode_doc *d, struct model *m, const char *service
         for (size_t i = 0; m->ipam && ipam_pool_at(m->ipam, i, &info); i++) {
                 const struct object *o = object_of(m, &info);
 
-                encode_open(d, NULL, '{');
+                encode_open(d, nullptr, '{');
                 encode_string(d, "name", info.name);
                 encode_string(d, "error", info.error);
                 encode_bool(d, "autoAssign", info.auto_assign);
@@ -134,7 +134,7 @@ void cli_encode_pools(struct encode_doc *d, struct model *m, const char *service
                 }
                 if (o && ipam_next_set_aside(m->ipam, info.name, &(struct ip){ .family = IP_NONE })) {
                         encode_open(d, "setAside", '[');
-                        list_set_aside(NULL, d, m, o);
+                        list_set_aside(nullptr, d, m, o);
                         encode_close(d, ']');
                 }
                 encode_counts(d, m, &info);
@@ -222,7 +222,7 @@ static void print_notes(struct cli_output *out, struct model *m)
         for (size_t i = 0; ipam_pool_at(m->ipam, i, &info); i++)
                 print_cool_down(out, m, &info);
         SNAPSHOT_FOREACH (o, m->snap, SNAP_POOL)
-                list_set_aside(out, NULL, m, o);
+                list_set_aside(out, nullptr, m, o);
 }
 
 int cli_cmd_pools(struct cli_output *out, struct model *m, struct err *e)
@@ -237,7 +237,7 @@ int cli_cmd_pools(struct cli_output *out, struct model *m, struct err *e)
         if (cli_is_document(out)) {
                 struct encode_doc d = { .first = true };
 
-                encode_open(&d, NULL, '{');
+                encode_open(&d, nullptr, '{');
                 encode_string(&d, "namespace", m->snap->ns);
                 cli_encode_pools(&d, m, out->service_ns);
                 cli_finish_document(out, &d, m);

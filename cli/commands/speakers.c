@@ -40,13 +40,13 @@ static const char *format_membership(struct model *m, const struct nodereport *r
                 format_failback(m, r));
 }
 
-/* Returns the version in the speaker's report or, without a report, its image tag. Returns NULL if there is
- * neither. */
+/* Returns the version in the speaker's report or, without a report, its image tag. Returns nullptr if there
+ * is neither. */
 static const char *version_of(const struct model_speaker *s)
 {
         if (s->report)
                 return s->report->version;
-        return s->pod ? pods_image_tag(s->pod) : NULL;
+        return s->pod ? pods_image_tag(s->pod) : nullptr;
 }
 
 static const char *format_version(const struct model_speaker *s)
@@ -185,20 +185,20 @@ void cli_encode_speakers(struct encode_doc *d, struct model *m)
         for (size_t i = 0; i < m->tables->n_nodes; i++) {
                 const struct model_speaker *x = &m->speakers[i];
 
-                encode_open(d, NULL, '{');
+                encode_open(d, nullptr, '{');
                 encode_string(d, "node", x->node);
                 if (m->speakers_known)
                         encode_bool(d, "alive", x->alive);
-                encode_string(d, "pod", x->pod ? x->pod->meta.name : NULL);
+                encode_string(d, "pod", x->pod ? x->pod->meta.name : nullptr);
                 encode_string(d, "version", version_of(x));
-                encode_string(d, "bgpMode", x->report ? x->report->bgp.mode : NULL);
+                encode_string(d, "bgpMode", x->report ? x->report->bgp.mode : nullptr);
                 encode_members(d, x->report);
                 encode_slow_failover(d, m, x);
                 encode_open(d, "links", '[');
                 for (size_t k = 0; x->report && k < x->report->n_links; k++) {
                         const struct nodereport_link *l = &x->report->links[k];
 
-                        encode_open(d, NULL, '{');
+                        encode_open(d, nullptr, '{');
                         encode_string(d, "name", l->name);
                         encode_string(d, "mac", diagnose_format_mac(m->arena, l->mac));
                         encode_bool(d, "up", l->up);
@@ -219,7 +219,7 @@ int cli_cmd_speakers(struct cli_output *out, struct model *m, struct err *e)
         if (cli_is_document(out)) {
                 struct encode_doc d = { .first = true };
 
-                encode_open(&d, NULL, '{');
+                encode_open(&d, nullptr, '{');
                 encode_string(&d, "namespace", m->snap->ns);
                 cli_encode_speakers(&d, m);
                 cli_finish_document(out, &d, m);

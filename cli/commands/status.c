@@ -22,7 +22,7 @@ struct cli_status_problem {
 
 struct cli_status {
         struct model *model;
-        const char *service_ns; /* Only the Services in this namespace are shown; NULL shows all. */
+        const char *service_ns; /* Only the Services in this namespace are shown; nullptr shows all. */
         struct announced_speakers speakers;
         struct diagnose_l2adv_input l2adv_input;
         /* One diagnosis per LoadBalancer Service of this installation's class. */
@@ -54,7 +54,7 @@ static bool is_announced(const struct diagnose_result *result)
         bool any = result->n_addresses > 0 && result->level < DIAGNOSE_WARNING;
 
         for (size_t i = 0; i < result->n_addresses; i++)
-                any |= announcement_first_node(&result->addresses[i].announcers) != NULL;
+                any |= announcement_first_node(&result->addresses[i].announcers) != nullptr;
         return any && result->level < DIAGNOSE_ERROR;
 }
 
@@ -179,8 +179,8 @@ static const char *describe_stopped_pod(struct model *m, const struct pod *p)
                 p->meta.ns, p->meta.name);
 }
 
-/* Returns why the speaker takes no part, or NULL if it does or if the node has none. The kubelet's report comes before
- * those of the other speakers, which cannot tell a stopped speaker from a blocked port. */
+/* Returns why the speaker takes no part, or nullptr if it does or if the node has none. The kubelet's report
+ * comes before those of the other speakers, which cannot tell a stopped speaker from a blocked port. */
 static const char *describe_absent_speaker(struct model *m, const struct model_speaker *x)
 {
         const bool is_absent = !x->alive && (x->pod || x->state);
@@ -209,7 +209,7 @@ static void diagnose_speakers(struct cli_status *s)
                 const struct model_speaker *x = &m->speakers[i];
                 const char *problem = describe_absent_speaker(m, x);
                 bool needs_memberlist = !problem && x->alive && !snapshot_uses_only_bgp(m->snap);
-                const char *isolation = needs_memberlist ? diagnose_isolation(m, x, "the speaker") : NULL;
+                const char *isolation = needs_memberlist ? diagnose_isolation(m, x, "the speaker") : nullptr;
 
                 if (isolation)
                         add_problem(s, DIAGNOSE_ERROR, "Speaker", x->node, isolation);
@@ -222,7 +222,7 @@ static void diagnose_speakers(struct cli_status *s)
 static bool is_current(const struct model *m, const struct object *state)
 {
         const char *node = announced_state_node_name(state);
-        const struct model_speaker *speaker = node ? model_find_speaker(m, node) : NULL;
+        const struct model_speaker *speaker = node ? model_find_speaker(m, node) : nullptr;
 
         return !node || (speaker && speaker->alive);
 }
@@ -350,7 +350,8 @@ static const char *format_announcers(struct model *m, const struct diagnose_resu
 
 static const char *format_candidates(struct model *m, const struct diagnose_result *result)
 {
-        const struct model_election *e = result->n_addresses > 0 ? &result->addresses[0].l2.election : NULL;
+        const struct model_election *e =
+                result->n_addresses > 0 ? &result->addresses[0].l2.election : nullptr;
         const char *t = "";
 
         for (uint32_t rank = 1; e && e->node_results && rank <= CLI_CANDIDATES_MAX; rank++)
@@ -487,7 +488,7 @@ static void print_document(struct cli_output *out, const struct cli_status *s, e
 {
         struct encode_doc d = { .first = true };
 
-        encode_open(&d, NULL, '{');
+        encode_open(&d, nullptr, '{');
         encode_string(&d, "namespace", s->model->snap->ns);
         encode_open(&d, "problems", '[');
         for (size_t i = 0; i < s->n_problems; i++) {
@@ -500,7 +501,7 @@ static void print_document(struct cli_output *out, const struct cli_status *s, e
         encode_controller(&d, s);
         encode_open(&d, "services", '[');
         for (size_t i = 0; i < s->n; i++) {
-                encode_open(&d, NULL, '{');
+                encode_open(&d, nullptr, '{');
                 cli_encode_service(&d, s->model, &s->results[i]);
                 encode_close(&d, '}');
         }

@@ -25,7 +25,8 @@ struct cli_output {
         struct arena *arena; /* Holds formatted text and table cells. Borrowed. */
         bool use_color;
         enum cli_format format;
-        /* `status` shows only the Services in this namespace, and `pools` marks the pools that it may use. May be NULL. */
+        /* `status` shows only the Services in this namespace, and `pools` marks the pools that it may use.
+         * May be nullptr. */
         const char *service_ns;
 };
 

@@ -72,7 +72,7 @@ static void encode_former_owners(struct encode_doc *d, const struct model *m, co
         encode_open(d, "formerIPOf", '[');
         for (const struct model_service *s = m->services; s; s = s->hh.next)
                 if (find_former_ip(&x, s, ip))
-                        encode_string(d, NULL, s->key);
+                        encode_string(d, nullptr, s->key);
         encode_close(d, ']');
         encode_open(d, "losses", '[');
         for (const struct model_service *s = m->services; s; s = s->hh.next) {
@@ -80,7 +80,7 @@ static void encode_former_owners(struct encode_doc *d, const struct model *m, co
 
                 if (!is_dated)
                         continue;
-                encode_open(d, NULL, '{');
+                encode_open(d, nullptr, '{');
                 encode_string(d, "service", s->key);
                 encode_string(d, "cause", former_ips_cause_name(x.cause));
                 encode_string(d, "time", json_time_format(x.lost_s, at));
@@ -141,21 +141,21 @@ static int print_document(struct cli_output *out, struct model *m, const struct 
         bool is_reserved = false;
         int r = 0;
 
-        encode_open(&d, NULL, '{');
+        encode_open(&d, nullptr, '{');
         encode_string(&d, "ip", ip_format(ip, text));
-        encode_string(&d, "pool", pool ? (*pool->object)->name : NULL);
+        encode_string(&d, "pool", pool ? (*pool->object)->name : nullptr);
         for (size_t i = 0; pool && i < pool_of(*pool->object)->n_reserved; i++)
                 is_reserved |= ip_range_has(&pool_of(*pool->object)->reserved[i], ip);
         encode_bool(&d, "reserved", is_reserved);
         encode_open(&d, "nodeIPOf", '[');
         SNAPSHOT_FOREACH (o, m->snap, SNAP_NODE)
                 if (is_ip_of_node(o, ip))
-                        encode_string(&d, NULL, o->name);
+                        encode_string(&d, nullptr, o->name);
         encode_close(&d, ']');
         encode_open(&d, "externalIPOf", '[');
         for (const struct model_service *s = m->services; s; s = s->hh.next)
                 if (is_in_external_ips(s, ip))
-                        encode_string(&d, NULL, s->key);
+                        encode_string(&d, nullptr, s->key);
         encode_close(&d, ']');
         encode_former_owners(&d, m, ip);
         encode_open(&d, "services", '[');
@@ -165,7 +165,7 @@ static int print_document(struct cli_output *out, struct model *m, const struct 
                 if (!service_find_ingress(s->object->ingress, s->object->n_ingress, ip))
                         continue;
                 r = diagnose_service(&result, m, s);
-                encode_open(&d, NULL, '{');
+                encode_open(&d, nullptr, '{');
                 if (r == 0)
                         cli_encode_service(&d, m, &result);
                 encode_close(&d, '}');

@@ -114,7 +114,7 @@ static void print_silent_nodes(struct cli_output *out, const struct model *m, co
                         by++) {
                         const struct nodereport_watched *watched = by->alive && by->report
                                 ? nodereport_find_watched(by->report, at->node)
-                                : NULL;
+                                : nullptr;
 
                         n_reports += watched && watched->is_silent;
                 }
@@ -193,7 +193,7 @@ static const char *describe_trial_allocation(struct model *m, const struct reque
         q.key = buf_str(&key);
         q.pool = info->name;
         q.n_ips = 0;
-        ipam_claim(m->ipam, &q, NULL, 0, 0, NULL);
+        ipam_claim(m->ipam, &q, nullptr, 0, 0, nullptr);
         if (ipam_allocate(m->ipam, &q, 0, &rejections) == 0)
                 (void)ipam_get_assignment(m->ipam, q.key, &allocation);
         ipam_format_rejections(&rejections, text);
@@ -249,7 +249,7 @@ static void print_pools(struct cli_output *out, struct model *m, const struct di
                 if (!ipam_pool_at(m->ipam, i, &info))
                         continue;
                 o = snapshot_find(m->snap, SNAP_POOL, m->snap->ns, info.name);
-                pool = o ? pool_of(o) : NULL;
+                pool = o ? pool_of(o) : nullptr;
                 if (has_ip_from_pool(result, info.name))
                         text = "assigned the IP";
                 else if (info.error)
@@ -370,7 +370,7 @@ static void print_diagnosis(struct cli_output *out, struct model *m, const struc
                 snapshot_find(m->snap, SNAP_NAMESPACE, "", result->service->object->meta.ns);
         struct request q;
 
-        request_init(&q, a, result->service->object, ns ? &ns->labels : NULL);
+        request_init(&q, a, result->service->object, ns ? &ns->labels : nullptr);
         print_summary(out, m, result);
         if (result->service->reason == REASON_NOT_LOAD_BALANCER ||
                 result->service->reason == REASON_OTHER_CLASS)
@@ -398,7 +398,7 @@ static void diagnose_from_conditions(
 {
         const struct condition *allocated = condition_get(&s->object->conditions, PLAN_CONDITION);
         const struct condition *announced = condition_get(&s->object->conditions, ANNOUNCED_CONDITION);
-        const struct service_ingress *in = s->object->n_ingress > 0 ? s->object->ingress : NULL;
+        const struct service_ingress *in = s->object->n_ingress > 0 ? s->object->ingress : nullptr;
         const char *ip = in ? in->ip : "";
         const bool is_only_assigned = allocated && !announced && *ip; /* As with --speakers=false. */
         struct diagnose_finding f = { .level = DIAGNOSE_WARNING, .reason = "Unknown" };
@@ -443,21 +443,21 @@ static void print_conditions_only(
 
 static void encode_diagnosis(struct encode_doc *d, struct model *m, const struct diagnose_result *result)
 {
-        encode_open(d, NULL, '{');
+        encode_open(d, nullptr, '{');
         cli_encode_service(d, m, result);
         encode_open(d, "findings", '[');
         for (size_t i = 0; i < result->n_findings; i++)
-                encode_string(d, NULL, result->findings[i].text);
+                encode_string(d, nullptr, result->findings[i].text);
         encode_close(d, ']');
         encode_close(d, '}');
 }
 
-/* @ip is NULL if the user gave a name. */
+/* @ip is nullptr if the user gave a name. */
 static bool is_requested(const struct model_service *s, const char *ns, const char *name, const struct ip *ip)
 {
         if (ns && strcmp(s->object->meta.ns, ns) != 0)
                 return false;
-        return ip ? service_find_ingress(s->object->ingress, s->object->n_ingress, ip) != NULL
+        return ip ? service_find_ingress(s->object->ingress, s->object->n_ingress, ip) != nullptr
                   : strcmp(s->object->meta.name, name) == 0;
 }
 
@@ -467,7 +467,7 @@ static int not_found(
         const char *where = ns ? bounded_printf(m->arena, "namespace %s", ns) : "any namespace";
 
         for (const struct model_service *s = m->services; s; s = s->hh.next)
-                if (is_requested(s, NULL, name, ip))
+                if (is_requested(s, nullptr, name, ip))
                         return err_set(e, ERR_MISSING, "there is no Service %s%s in %s, but there is %s",
                                 ip ? "with the IP " : "", name, where, s->key);
         if (ip)
@@ -519,13 +519,13 @@ int cli_cmd_why(struct cli_output *out, struct model *m, const char *ns, const c
 {
         CLEANUP(encode_fini) struct encode_doc d = { .first = true };
         struct ip parsed;
-        const struct ip *ip = ip_parse(&parsed, name) == 0 ? &parsed : NULL;
+        const struct ip *ip = ip_parse(&parsed, name) == 0 ? &parsed : nullptr;
         const struct change_list changes = change_list_recent(m, nullptr);
         size_t n = 0;
 
         if (ns && !ip)
                 m->only_service = model_find_service(m, ns, name);
-        encode_open(&d, NULL, '{');
+        encode_open(&d, nullptr, '{');
         encode_open(&d, "services", '[');
         for (struct model_service *s = m->services; s; s = s->hh.next) {
                 int r;

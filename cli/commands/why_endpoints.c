@@ -29,10 +29,10 @@ static void add_node(struct buf *text, const char *node, const struct why_endpoi
 
 static void describe_family(struct buf *text, const struct model_service *s, bool ipv6)
 {
-        CLEANUP(freep) struct endpointslice_node *nodes = NULL;
+        CLEANUP(freep) struct endpointslice_node *nodes = nullptr;
         size_t n = 0, cap = 0;
 
-        ARRAY_RESERVE(nodes, cap, 1); /* qsort() takes no NULL. */
+        ARRAY_RESERVE(nodes, cap, 1); /* qsort() takes no nullptr. */
         for (const struct model_endpoints *e = s->endpointslices; e; e = e->next) {
                 if (e->eps->is_ipv6 != ipv6)
                         continue;

@@ -18,7 +18,7 @@ const struct snapshot_summary *workloads_find_speakers(const struct snapshot *s)
         SNAPSHOT_FOREACH (o, s, SNAP_WORKLOAD)
                 if (workloads_is_speakers(s, o))
                         return snapshot_summary_of(o);
-        return NULL;
+        return nullptr;
 }
 
 uint16_t workloads_memberlist_port(const struct snapshot *s)
@@ -29,7 +29,7 @@ uint16_t workloads_memberlist_port(const struct snapshot *s)
 
         if (!speakers)
                 return MEMBERLIST_PORT;
-        port = strtol(speakers->memberlist_port, NULL, 10);
+        port = strtol(speakers->memberlist_port, nullptr, 10);
         is_set = port > 0 && port <= UINT16_MAX;
         if (is_set)
                 return (uint16_t)port;

@@ -92,15 +92,15 @@ static void finish(struct fetch_state *f, int code)
         if (f->closing)
                 return;
         f->closing = true;
-        uv_close((uv_handle_t *)&f->timer, NULL);
-        kube_close(f->kube, on_kube_closed, NULL);
+        uv_close((uv_handle_t *)&f->timer, nullptr);
+        kube_close(f->kube, on_kube_closed, nullptr);
 }
 
 /* ---- List requests ---- */
 
 static int on_object(void *ctx, const char *bytes, size_t len, bool truncated)
 {
-        CLEANUP(json_deletep) cJSON *json = NULL;
+        CLEANUP(json_deletep) cJSON *json = nullptr;
         struct fetch_list *list = ctx;
         struct object *o;
         int r = truncated ? ERR_TOO_BIG : json_parse(&json, bytes, len);
@@ -148,8 +148,8 @@ static bool retry_in_default_namespace(struct fetch_list *list)
 
 static int send_list_request(struct fetch_state *f, struct fetch_list *list, const char *path);
 
-/* The API server closes the connection when it rejects the credentials, and the reset can overtake that response. Returns
- * true if the request for @path, which may be NULL, was sent again. */
+/* The API server closes the connection when it rejects the credentials, and the reset can overtake that
+ * response. Returns true if the request for @path, which may be nullptr, was sent again. */
 static bool retry_after_reset(struct fetch_list *list, const char *path, int code)
 {
         const bool may_repeat = code == -ECONNRESET && path && list->n_resets++ < RESETS_MAX;
@@ -222,7 +222,7 @@ static int send_list_request(struct fetch_state *f, struct fetch_list *list, con
 
         list->stream = stream_new(STREAM_LIST, OBJECT_MAX, on_object, list);
         stream_set_mask(list->stream, field_mask_of(snapshot_types[list->kind].api));
-        r = kube_send(f->kube, NULL, &call);
+        r = kube_send(f->kube, nullptr, &call);
         if (r < 0) {
                 list->stream = stream_free(list->stream);
                 return r;
@@ -239,8 +239,8 @@ static void add_query(struct buf *b, const char *text, const char *value)
         buf_add_url(b, value);
 }
 
-/* Starts listing @kind in @ns, or in all namespaces if @ns is NULL. The configuration and Services are read
- * consistently. The large derived lists (EndpointSlices, status objects, Events) come from the API
+/* Starts listing @kind in @ns, or in all namespaces if @ns is nullptr. The configuration and Services are
+ * read consistently. The large derived lists (EndpointSlices, status objects, Events) come from the API
  * server's cache (resourceVersion=0) and may be slightly stale, because a consistent read of ten thousand
  * custom resources takes the server seconds. */
 static int request_list(struct fetch_state *f, enum snapshot_kind kind, const char *ns, bool narrowed)
@@ -252,7 +252,7 @@ static int request_list(struct fetch_state *f, enum snapshot_kind kind, const ch
 
         assert(!list->stream); /* At most one request per kind is in flight. */
         *list = (struct fetch_list){ .fetch = f, .kind = kind, .narrowed = narrowed };
-        kube_resource_path(&b, t, ns, NULL, NULL);
+        kube_resource_path(&b, t, ns, nullptr, nullptr);
         if (kind == SNAP_SERVICE && ns && f->conf->service_name)
                 add_query(&b, "fieldSelector=metadata.name%3D", f->conf->service_name);
         if (kind == SNAP_ENDPOINTSLICE || is_status || kind == SNAP_EVENT)
@@ -279,7 +279,7 @@ static int request_deployments(struct fetch_state *f)
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
         *list = (struct fetch_list){ .fetch = f, .kind = SNAP_WORKLOAD };
-        kube_path(&b, "apps", "v1", NULL, "deployments", NULL, NULL);
+        kube_path(&b, "apps", "v1", nullptr, "deployments", nullptr, nullptr);
         return send_list_request(f, list, buf_str(&b));
 }
 
@@ -287,7 +287,7 @@ static int request_deployments(struct fetch_state *f)
 
 static void on_review(void *ctx, const struct kube_response *res)
 {
-        CLEANUP(json_deletep) cJSON *json = NULL;
+        CLEANUP(json_deletep) cJSON *json = nullptr;
         struct fetch_access_review *v = ctx;
         struct fetch_state *f = v->fetch;
 
@@ -313,8 +313,8 @@ static bool is_component(const struct pod *p, const char *component)
 }
 
 /* Returns the ServiceAccount of @component from its Pods or, if there are none, from its Deployment or
- * DaemonSet. Returns NULL if it is unknown. The name cannot be assumed, because it depends on the chart and
- * the release. */
+ * DaemonSet. Returns nullptr if it is unknown. The name cannot be assumed, because it depends on the chart
+ * and the release. */
 static const char *find_service_account(const struct snapshot *s, const char *component)
 {
         SNAPSHOT_FOREACH (o, s, SNAP_POD)
@@ -328,7 +328,7 @@ static const char *find_service_account(const struct snapshot *s, const char *co
                 if (strcmp(o->ns, s->ns) == 0 && is_component(&p, component))
                         return p.service_account;
         }
-        return NULL;
+        return nullptr;
 }
 
 static int request_access_review(struct fetch_state *f, struct fetch_access_review *v, const char *account)
@@ -369,7 +369,7 @@ static int request_access_review(struct fetch_state *f, struct fetch_access_revi
         buf_adds(&b, "}}}");
         call.body = b.p;
         call.body_len = b.len;
-        r = kube_send(f->kube, NULL, &call);
+        r = kube_send(f->kube, nullptr, &call);
         f->n_in_flight += r == 0;
         return r;
 }
@@ -382,7 +382,7 @@ static int request_access_review(struct fetch_state *f, struct fetch_access_revi
 static void on_dry_run(void *ctx, const struct kube_response *res)
 {
         struct fetch_state *f = ctx;
-        CLEANUP(json_deletep) cJSON *status = NULL;
+        CLEANUP(json_deletep) cJSON *status = nullptr;
         const char *message = res->error;
 
         assert(f->n_in_flight > 0);
@@ -409,7 +409,7 @@ static int dry_run_invalid_pool(struct fetch_state *f)
         };
         int r;
 
-        kube_path(&path, "metallb.io", "v1beta1", f->snap->ns, "ipaddresspools", NULL, NULL);
+        kube_path(&path, "metallb.io", "v1beta1", f->snap->ns, "ipaddresspools", nullptr, nullptr);
         buf_adds(&path, "?dryRun=All");
         buf_adds(&body,
                 "{\"apiVersion\":\"metallb.io/v1beta1\",\"kind\":\"IPAddressPool\",\"metadata\":{\"name\":"
@@ -419,7 +419,7 @@ static int dry_run_invalid_pool(struct fetch_state *f)
         call.path = buf_str(&path);
         call.body = buf_str(&body);
         call.body_len = body.len;
-        r = kube_send(f->kube, NULL, &call);
+        r = kube_send(f->kube, nullptr, &call);
         f->n_in_flight += r == 0;
         return r;
 }
@@ -434,7 +434,7 @@ static const struct service *target_service(const struct fetch_state *f)
                 if (strcmp(l->v[i]->name, f->conf->service_name) == 0 &&
                         strcmp(l->v[i]->ns, f->service_ns) == 0)
                         return service_of(l->v[i]);
-        return NULL;
+        return nullptr;
 }
 
 /* Returns true if the controller reports that the Service has the IPs it requested, and the Service neither
@@ -471,7 +471,7 @@ static bool target_shares_ip(const struct fetch_state *f)
 
 static void on_service(void *ctx, const struct kube_response *res)
 {
-        CLEANUP(json_deletep) cJSON *json = NULL;
+        CLEANUP(json_deletep) cJSON *json = nullptr;
         struct fetch_state *f = ctx;
         struct object *o;
         int r = kube_response_code(res);
@@ -495,9 +495,9 @@ static int request_service(struct fetch_state *f, const struct object *o)
         struct kube_call call = { .method = "GET", .on_done = on_service, .ctx = f };
         int r;
 
-        kube_path(&b, "", "v1", o->ns, "services", o->name, NULL);
+        kube_path(&b, "", "v1", o->ns, "services", o->name, nullptr);
         call.path = buf_str(&b);
-        r = kube_send(f->kube, NULL, &call);
+        r = kube_send(f->kube, nullptr, &call);
         f->n_in_flight += r == 0;
         return r;
 }
@@ -535,7 +535,7 @@ static int round_preferred_namespace(struct fetch_state *f)
         return ns ? request_list(f, SNAP_SERVICE, ns, false) : 0;
 }
 
-/* Returns the namespace in which to list @kind, or NULL for all. */
+/* Returns the namespace in which to list @kind, or nullptr for all. */
 static const char *list_namespace(const struct fetch_state *f, enum snapshot_kind kind)
 {
         if (snapshot_types[kind].is_metallb && f->snap->ns[0] != '\0')
@@ -545,7 +545,7 @@ static const char *list_namespace(const struct fetch_state *f, enum snapshot_kin
         case SNAP_ENDPOINTSLICE:
         case SNAP_SERVICE: return f->service_ns;
         case SNAP_CONFIGMAP: return "kube-system";
-        default: return NULL;
+        default: return nullptr;
         }
 }
 
@@ -571,12 +571,12 @@ static int round_other_services(struct fetch_state *f)
                         reclaim_has_loss(target, reclaim_recent_period(f->snap->now_s)));
 
         f->snap->lists[SNAP_SERVICE].single_service = target && !needs_others;
-        return needs_others ? request_list(f, SNAP_SERVICE, NULL, false) : 0;
+        return needs_others ? request_list(f, SNAP_SERVICE, nullptr, false) : 0;
 }
 
 static int round_pods_and_endpoints(struct fetch_state *f)
 {
-        int r = target_shares_ip(f) ? request_list(f, SNAP_ENDPOINTSLICE, NULL, false) : 0;
+        int r = target_shares_ip(f) ? request_list(f, SNAP_ENDPOINTSLICE, nullptr, false) : 0;
 
         if (f->snap->ns[0] == '\0')
                 namespace_set(f->snap, namespace_detect(f->snap));
@@ -613,7 +613,7 @@ static int round_bgp_extras(struct fetch_state *f)
         if (!(f->conf->kinds & (1u << SNAP_BGP_EXTRAS)))
                 return 0;
         *list = (struct fetch_list){ .fetch = f, .kind = SNAP_BGP_EXTRAS };
-        kube_resource_path(&b, &resource_config_maps, f->snap->ns, NULL, NULL);
+        kube_resource_path(&b, &resource_config_maps, f->snap->ns, nullptr, nullptr);
         add_query(&b, "fieldSelector=metadata.name%3D", SNAPSHOT_BGP_EXTRAS);
         return send_list_request(f, list, buf_str(&b));
 }
@@ -710,9 +710,9 @@ static int run(struct fetch_state *f)
 
         if (r < 0)
                 return r;
-        r = kube_new(&f->kube, &f->loop, f->conf->kube, &(struct kube_limits){ 0 }, NULL, f->e);
+        r = kube_new(&f->kube, &f->loop, f->conf->kube, &(struct kube_limits){ 0 }, nullptr, f->e);
         if (r < 0) {
-                uv_close((uv_handle_t *)&f->timer, NULL);
+                uv_close((uv_handle_t *)&f->timer, nullptr);
                 (void)uv_run(&f->loop, UV_RUN_DEFAULT);
                 closed = uv_loop_close(&f->loop);
                 assert(closed == 0);
@@ -746,7 +746,7 @@ int fetch_from_cluster(struct snapshot *ret, const struct fetch_conf *conf, stru
         }
         ret->conditions_only = use_conditions_only(ret, conf);
         if (r == 0)
-                r = check_required_lists(ret, conf->kinds, conf->probes != NULL, e);
+                r = check_required_lists(ret, conf->kinds, conf->probes != nullptr, e);
         if (r < 0)
                 return r;
         namespace_filter(ret);

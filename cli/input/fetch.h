@@ -16,21 +16,21 @@ int fetch_from_file(struct snapshot *s, const char *path, bool to_apply, struct 
 
 struct fetch_conf {
         const struct kube_conf *kube;
-        const char *install_ns; /* The install namespace; NULL to detect it. */
-        const char *lb_class; /* The loadBalancerClass given by the user; NULL to detect it. */
+        const char *install_ns; /* The install namespace; nullptr to detect it. */
+        const char *lb_class; /* The loadBalancerClass given by the user; nullptr to detect it. */
         unsigned kinds; /* The kinds to fetch, as a bitmask of 1u << enum snapshot_kind. */
-        /* The Service to diagnose, or NULL. If it is set, only the Events and ServiceL2Statuses of that
+        /* The Service to diagnose, or nullptr. If it is set, only the Events and ServiceL2Statuses of that
          * Service are fetched. Other EndpointSlices are fetched only if the Service shares an IP. Other
          * Services are fetched only if it may share an IP or lacks an IP that it requested. If only
  * Services are fetched, service_ns may be set alone to list that namespace. */
         const char *service_ns, *service_name;
         /* A namespace to try before service_ns: if it has a Service called service_name, that Service is
-         * used. May be NULL. */
+         * used. May be nullptr. */
         const char *service_preferred_ns;
-        const char *address; /* The IP given to `who` or `why`, or NULL. */
+        const char *address; /* The IP given to `who` or `why`, or nullptr. */
         unsigned timeout_s;
-        /* Receives the results of the RBAC and admission webhook tests of `check`; NULL for other commands.
-         * If it is set, missing MetalLB CRDs are not an error. */
+        /* Receives the results of the RBAC and admission webhook tests of `check`; nullptr for other
+         * commands. If it is set, missing MetalLB CRDs are not an error. */
         struct cli_check_probes *probes;
 };
 

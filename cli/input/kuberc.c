@@ -36,7 +36,7 @@ static int read_allowlist(struct kuberc_policy *ret, struct arena *a, const cJSO
 
 static int read_policy(struct kuberc_policy *ret, struct arena *a, const cJSON *doc, struct err *e)
 {
-        const cJSON *list = NULL;
+        const cJSON *list = nullptr;
         const char *policy = "";
         bool allow_all;
 
@@ -58,7 +58,7 @@ static int read_policy(struct kuberc_policy *ret, struct arena *a, const cJSON *
 
 int kuberc_parse(struct kuberc_policy *ret, struct arena *a, const char *text, size_t len, struct err *e)
 {
-        CLEANUP(json_deletep) cJSON *docs = NULL;
+        CLEANUP(json_deletep) cJSON *docs = nullptr;
         const cJSON *doc;
         int r = yaml_parse_all(&docs, text, len, e);
 

@@ -92,7 +92,7 @@ static int check_to_apply(const cJSON *tree, const struct buf *text, struct err 
 /* Frees @text as early as possible, because a file may be large. */
 static int load_text(struct snapshot *s, struct buf *text, bool to_apply, struct err *e)
 {
-        CLEANUP(json_deletep) cJSON *tree = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
         const bool is_bug_report = !to_apply && tar_is_archive(buf_str(text), text->len);
         int r;
 

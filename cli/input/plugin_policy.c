@@ -13,7 +13,7 @@
 #include "common/kube/config/execcred.h"
 #include "common/kube/config/file.h"
 
-/* Returns the absolute path of the executable @name in the first @len bytes of @dir, or NULL if there is
+/* Returns the absolute path of the executable @name in the first @len bytes of @dir, or nullptr if there is
  * none. A symbolic link in @name is not followed, because one binary can act as several programs. */
 static const char *executable_in(struct arena *a, const char *dir, size_t len, const char *name)
 {
@@ -22,12 +22,12 @@ static const char *executable_in(struct arena *a, const char *dir, size_t len, c
         struct stat st;
 
         if (!realpath(len > 0 ? arena_dup_n(a, dir, len) : ".", real))
-                return NULL;
+                return nullptr;
         path = arena_printf(a, "%s/%s", real, name);
-        return stat(path, &st) == 0 && S_ISREG(st.st_mode) && access(path, X_OK) == 0 ? path : NULL;
+        return stat(path, &st) == 0 && S_ISREG(st.st_mode) && access(path, X_OK) == 0 ? path : nullptr;
 }
 
-/* Returns the file that posix_spawnp() would run for @command, or NULL if there is none. */
+/* Returns the file that posix_spawnp() would run for @command, or nullptr if there is none. */
 static const char *find_executable(struct arena *a, const char *command)
 {
         const char *slash = strrchr(command, '/'), *dirs = getenv("PATH");
@@ -68,7 +68,8 @@ static bool is_kuberc_disabled(void)
         return gate && strcasecmp(gate, "false") == 0;
 }
 
-/* Returns the path of the kuberc file, or NULL if the user has none. A file that $KUBERC names must exist. */
+/* Returns the path of the kuberc file, or nullptr if the user has none. A file that $KUBERC names must
+ * exist. */
 static const char *find_kuberc(struct arena *a)
 {
         const char *path = getenv("KUBERC"), *home = getenv("HOME");
@@ -78,13 +79,13 @@ static const char *find_kuberc(struct arena *a)
                 return path;
         path = arena_printf(a, "%s/.kube/kuberc", home ? home : "");
         is_absent = access(path, F_OK) < 0 && (errno == ENOENT || errno == ENOTDIR);
-        return is_absent ? NULL : path;
+        return is_absent ? nullptr : path;
 }
 
 int plugin_policy_check(const struct kube_conf *conf, struct err *e)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(4096);
-        CLEANUP(freep) char *text = NULL;
+        CLEANUP(freep) char *text = nullptr;
         struct kuberc_policy policy;
         struct file_stamp stamp;
         struct execcred x;

@@ -232,12 +232,12 @@ static const struct schema_field *find_field(const struct schema_field *fields, 
         for (; fields->name; fields++)
                 if (strcmp(fields->name, name) == 0)
                         return fields;
-        return NULL;
+        return nullptr;
 }
 
 static int check_known(struct schema_validator *c, const char *name, const struct schema_field *fields)
 {
-        struct schema_suggestion suggestion = { NULL, 0 };
+        struct schema_suggestion suggestion = { nullptr, 0 };
         const bool is_of_spec = strcmp(name, "spec") == 0 || find_field(c->spec->children, name);
         const bool is_indented_too_far = fields == schema_metadata && is_of_spec;
 
@@ -353,7 +353,7 @@ static int check_one(const cJSON *json, struct buf *message)
                 .kind = kind,
                 .name = json_str_at(json, "metadata.name", ""),
                 .is_v1beta2 = strcmp(version, GROUP "v1beta2") == 0 };
-        struct schema_suggestion suggestion = { NULL, 0 };
+        struct schema_suggestion suggestion = { nullptr, 0 };
 
         if (is_needed_but_encrypted(json, version, kind))
                 return reject_file(message,
@@ -381,7 +381,7 @@ static int check_one(const cJSON *json, struct buf *message)
 
 int schema_check(const cJSON *tree, struct buf *message)
 {
-        const cJSON *items = NULL, *item;
+        const cJSON *items = nullptr, *item;
         int r = 0;
 
         if (cJSON_IsArray(tree))

@@ -2,7 +2,7 @@
 /* Implements schema_fields.h. */
 #include "cli/input/schema_fields.h"
 
-#define END { .name = NULL }
+#define END { .name = nullptr }
 #define TOP_LEVEL_FIELDS(...) \
         { .name = "apiVersion" }, { .name = "kind" }, { .name = "status", .type = ANY }, \
                 { .name = "metadata", .type = OBJECT, .required = true, .children = schema_metadata }, \
@@ -154,8 +154,8 @@ const struct schema_kind schema_kinds[] = {
         { "BGPAdvertisement", "v1beta1", bgpadv },
         { "BGPPeer", "v1beta2 v1beta1", bgppeer },
         { "Community", "v1beta1", community },
-        { "ConfigurationState", "v1beta1", NULL },
-        { "ServiceBGPStatus", "v1beta1", NULL },
-        { "ServiceL2Status", "v1beta1", NULL },
+        { "ConfigurationState", "v1beta1", nullptr },
+        { "ServiceBGPStatus", "v1beta1", nullptr },
+        { "ServiceL2Status", "v1beta1", nullptr },
         END,
 };

@@ -8,7 +8,7 @@
 enum schema_type { STRING, NAME, BOOL, INT, LABELS, ANNOTATIONS, MATCH_LABELS, OBJECT, ANY };
 
 struct schema_field {
-        const char *name; /* NULL terminates a list of fields. */
+        const char *name; /* nullptr terminates a list of fields. */
         enum schema_type type;
         bool is_list, required;
         const struct schema_field *children; /* For an OBJECT: its fields. */
@@ -20,8 +20,8 @@ struct schema_field {
 
 struct schema_kind {
         const char *name, *versions; /* versions is space-separated, newest first. */
-        const struct schema_field *fields; /* NULL if the fields of this kind are not validated. */
+        const struct schema_field *fields; /* nullptr if the fields of this kind are not validated. */
 };
 
-extern const struct schema_kind schema_kinds[]; /* Ends with a NULL name. */
+extern const struct schema_kind schema_kinds[]; /* Ends with a null name. */
 extern const struct schema_field schema_metadata[], schema_namespace[];

@@ -96,13 +96,13 @@ static const struct {
         { "\xe3\x80\x80", "an ideographic space (U+3000)" },
 };
 
-/* Returns the name of an odd space in the first @len bytes of @text, or NULL. */
+/* Returns the name of an odd space in the first @len bytes of @text, or nullptr. */
 static const char *find_odd_space(const char *text, size_t len)
 {
         for (size_t i = 0; i < ARRAY_LEN(odd_spaces); i++)
                 if (memmem(text, len, odd_spaces[i].bytes, strlen(odd_spaces[i].bytes)))
                         return odd_spaces[i].name;
-        return NULL;
+        return nullptr;
 }
 
 bool yaml_errors_has_odd_key(const cJSON *tree)
@@ -138,7 +138,7 @@ static bool explain_odd_space(struct err *e, const struct yaml_line_reader *l)
         if (name)
                 (void)err_set(e, 0, "line %zu contains %s, which YAML reads as text: type ordinary spaces",
                         l->number, name);
-        return name != NULL;
+        return name != nullptr;
 }
 
 static bool explain_wrapper(struct err *e, const struct yaml_line_reader *l)

@@ -31,7 +31,7 @@ static void send_next(struct batch_lane *lane)
                 return;
         lane->i = s->n_sent++;
         b->build(b->ctx, lane->i, &path, &body);
-        s->result = kube_send(s->kube, NULL,
+        s->result = kube_send(s->kube, nullptr,
                 &(struct kube_call){ .method = b->method,
                         .path = buf_str(&path),
                         .content_type = b->content_type,
@@ -71,7 +71,7 @@ static void run(struct batch_state *s, uv_loop_t *loop)
         }
         while (s->n_in_flight > 0)
                 (void)uv_run(loop, UV_RUN_ONCE);
-        kube_close(s->kube, on_closed, NULL);
+        kube_close(s->kube, on_closed, nullptr);
 }
 
 int batch_run(const struct batch *b, struct err *e)
@@ -82,8 +82,8 @@ int batch_run(const struct batch *b, struct err *e)
 
         if (r < 0)
                 return r;
-        s.result =
-                kube_new(&s.kube, &loop, b->kube, &(struct kube_limits){ .max_in_flight = LANES }, NULL, e);
+        s.result = kube_new(
+                &s.kube, &loop, b->kube, &(struct kube_limits){ .max_in_flight = LANES }, nullptr, e);
         if (s.result == 0)
                 run(&s, &loop);
         (void)uv_run(&loop, UV_RUN_DEFAULT);

@@ -11,7 +11,7 @@ struct change_list {
         const char *selection; /* From reclaim_format_selection(). */
 };
 
-/* Returns the changes of the last 24 hours in the namespace @ns, or in all if that is NULL. */
+/* Returns the changes of the last 24 hours in the namespace @ns, or in all if that is nullptr. */
 struct change_list change_list_recent(struct model *m, const char *ns);
 /* Prints a table, and the lost IPs that another Service now has. Each is cut short unless the format is wide. */
 void change_list_print(struct cli_output *out, const struct change_list *l, unsigned indent);

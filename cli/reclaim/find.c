@@ -17,7 +17,7 @@ static struct reclaim_input input_of(
 {
         const struct object *ns = snapshot_find(m->snap, SNAP_NAMESPACE, "", o->ns);
         const bool is_in_namespace = !selection->ns || strcmp(selection->ns, o->ns) == 0;
-        struct reclaim_input x = { .in = { service_of(o), ns ? &ns->labels : NULL } };
+        struct reclaim_input x = { .in = { service_of(o), ns ? &ns->labels : nullptr } };
 
         for (size_t i = 0; i < selection->n_names; i++)
                 x.is_named |= reclaim_name_matches(&selection->names[i], o);

@@ -6,12 +6,12 @@
 #include "common/ipam/reclaim/changes.h"
 
 struct reclaim_name {
-        const char *ns; /* NULL stands for any namespace. */
+        const char *ns; /* nullptr stands for any namespace. */
         const char *name;
 };
 
 struct reclaim_selection {
-        const char *ns; /* Without names, the Services of this namespace are selected; NULL selects all. */
+        const char *ns; /* Without names, the Services of this namespace are selected; nullptr selects all. */
         const struct reclaim_name *names;
         size_t n_names;
         struct reclaim_period period;
@@ -28,6 +28,6 @@ struct reclaim_moves reclaim_find(struct model *m, const struct reclaim_selectio
 /* Returns the changes that could be undone for the selected Services, and for those that move along in @moves. */
 struct reclaim_changes reclaim_find_undoable(
         struct model *m, const struct reclaim_selection *selection, const struct reclaim_moves *moves);
-/* Returns the changes of the last 24 hours in the namespace @ns, or in all if that is NULL. Returns none if the model
- * lacks Services. */
+/* Returns the changes of the last 24 hours in the namespace @ns, or in all if that is nullptr. Returns none
+ * if the model lacks Services. */
 struct reclaim_changes reclaim_find_recent(struct model *m, const char *ns);

@@ -14,7 +14,7 @@ struct reclaim_task { /* One Service that moves. */
         struct ip occupied; /* The IP that another host uses, or IP_NONE. */
         char mac[MAC_TEXT_MAX]; /* Of that host. */
         bool may_be_skipped; /* The controller would replace an occupied IP. */
-        const char *error; /* Why the move has failed, or NULL. */
+        const char *error; /* Why the move has failed, or nullptr. */
 };
 
 struct reclaim_job {

@@ -66,7 +66,7 @@ static bool read_history(struct reclaim_task *task, const struct service *s)
         return false;
 }
 
-/* @s has no request. It is NULL if the Service no longer exists. */
+/* @s has no request. It is nullptr if the Service no longer exists. */
 static void read_service(struct reclaim_task *task, const struct service *s)
 {
         const bool was_open = task->is_open;

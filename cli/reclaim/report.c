@@ -35,7 +35,7 @@ static const char *describe_obstacle(struct arena *a, const struct reclaim_move 
                 return "it also requires an IP of the other family. Add one to a pool";
         case RECLAIM_NONE: break;
         }
-        return NULL;
+        return nullptr;
 }
 
 static void add_row(struct cli_table *table, const struct reclaim_job *job, const struct reclaim_move *x)
@@ -118,7 +118,7 @@ void reclaim_print_moves(struct cli_output *out, const struct reclaim_job *job)
                         job->n_tasks, plural(job->n_tasks));
 }
 
-/* Returns NULL if the task has not failed. */
+/* Returns nullptr if the task has not failed. */
 static const char *describe_failure(struct arena *a, const struct reclaim_task *task)
 {
         char ip[IP_TEXT_MAX];
@@ -133,7 +133,7 @@ static const char *describe_failure(struct arena *a, const struct reclaim_task *
                         : ", so the controller has skipped it. Renumber that host, and request the IP with the annotation metallb.io/loadBalancerIPs");
 }
 
-/* Returns NULL if no Service has moved. */
+/* Returns nullptr if no Service has moved. */
 static const char *undo_command(const struct reclaim_job *job)
 {
         for (size_t i = 0; i < job->n_tasks; i++)
@@ -177,20 +177,20 @@ static const char *state_name(const struct reclaim_task *task)
         return task->is_done ? "moved" : "planned";
 }
 
-/* @task is NULL if @x is blocked. */
+/* @task is nullptr if @x is blocked. */
 static void encode_move(
         struct encode_doc *d, struct arena *a, const struct reclaim_move *x, const struct reclaim_task *task)
 {
         char ip[IP_TEXT_MAX], at[32];
 
-        encode_open(d, NULL, '{');
+        encode_open(d, nullptr, '{');
         encode_string(d, "namespace", x->service->meta.ns);
         encode_string(d, "name", x->service->meta.name);
-        encode_string(d, "from", x->from.family == IP_NONE ? NULL : ip_format(&x->from, ip));
+        encode_string(d, "from", x->from.family == IP_NONE ? nullptr : ip_format(&x->from, ip));
         encode_string(d, "fromPool", *x->from_pool ? x->from_pool : nullptr);
         encode_string(d, "to", ip_format(&x->to, ip));
         encode_string(d, "toPool", *x->to_pool ? x->to_pool : nullptr);
-        encode_string(d, "lost", x->lost_s > 0 ? json_time_format(x->lost_s, at) : NULL);
+        encode_string(d, "lost", x->lost_s > 0 ? json_time_format(x->lost_s, at) : nullptr);
         encode_string(d, "state", state_name(task));
         encode_string(d, "message", task ? describe_failure(a, task) : describe_obstacle(a, x));
         encode_close(d, '}');
@@ -201,14 +201,14 @@ void reclaim_print_document(struct cli_output *out, const struct reclaim_job *jo
         struct encode_doc d = { .first = true };
         const struct reclaim_task *task = job->tasks;
 
-        encode_open(&d, NULL, '{');
+        encode_open(&d, nullptr, '{');
         encode_open(&d, "moves", '[');
         for (const struct reclaim_move *x = job->moves.v; x < job->moves.v + job->moves.n; x++) {
                 const bool has_task = x->obstacle == RECLAIM_NONE;
 
                 while (has_task && task->move->service != x->service)
                         task++;
-                encode_move(&d, out->arena, x, has_task ? task : NULL);
+                encode_move(&d, out->arena, x, has_task ? task : nullptr);
         }
         encode_close(&d, ']');
         change_list_encode(&d, &job->choices);

@@ -18,14 +18,14 @@ constexpr unsigned PROBE_WAIT_S = 6;
 /* ---- permissions ---- */
 
 struct reclaim_review {
-        const struct reclaim_task *tasks; /* NULL asks about all Services at once. */
+        const struct reclaim_task *tasks; /* nullptr asks about all Services at once. */
         size_t first_denied; /* SIZE_MAX if all are allowed. */
 };
 
 static void build_review(void *ctx, size_t i, struct buf *path, struct buf *body)
 {
         const struct reclaim_review *review = ctx;
-        const struct object *o = review->tasks ? &review->tasks[i].move->service->meta : NULL;
+        const struct object *o = review->tasks ? &review->tasks[i].move->service->meta : nullptr;
 
         buf_adds(path, "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews");
         buf_adds(body,
@@ -39,7 +39,7 @@ static void build_review(void *ctx, size_t i, struct buf *path, struct buf *body
 
 static void on_review(void *ctx, size_t i, const struct kube_response *res)
 {
-        CLEANUP(json_deletep) cJSON *json = NULL;
+        CLEANUP(json_deletep) cJSON *json = nullptr;
         struct reclaim_review *review = ctx;
         const bool is_allowed =
                 json_parse(&json, res->body, res->len) == 0 && cJSON_IsTrue(json_at(json, "status.allowed"));
@@ -52,7 +52,7 @@ static int send_reviews(
         struct reclaim_review *review, size_t n, const struct reclaim_cluster *cluster, struct err *e)
 {
         review->first_denied = SIZE_MAX;
-        return batch_run(&(struct batch){ cluster->kube, cluster->timeout_s, "POST", NULL, n, build_review,
+        return batch_run(&(struct batch){ cluster->kube, cluster->timeout_s, "POST", nullptr, n, build_review,
                                  on_review, review },
                 e);
 }
@@ -60,7 +60,7 @@ static int send_reviews(
 int reclaim_check_permissions(
         const struct reclaim_job *job, const struct reclaim_cluster *cluster, struct err *e)
 {
-        struct reclaim_review review = { .tasks = NULL };
+        struct reclaim_review review = { .tasks = nullptr };
         int r = send_reviews(&review, 1, cluster, e);
 
         if (r < 0 || review.first_denied == SIZE_MAX)
@@ -163,12 +163,12 @@ static int withdraw_requests(struct reclaim_job *job, struct reclaim_writes *w,
 
 /* ---- waiting for the outcome ---- */
 
-/* Returns the namespace of all tasks, or NULL if they have several. */
+/* Returns the namespace of all tasks, or nullptr if they have several. */
 static const char *common_namespace(const struct reclaim_job *job)
 {
         const char *first = job->tasks[0].move->service->meta.ns;
 
-        return strcmp(first, job->tasks[job->n_tasks - 1].move->service->meta.ns) == 0 ? first : NULL;
+        return strcmp(first, job->tasks[job->n_tasks - 1].move->service->meta.ns) == 0 ? first : nullptr;
 }
 
 /* Each of these two stores a number that changes with every progress, and is 0 if there is nothing left to wait for. */

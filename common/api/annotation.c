@@ -50,7 +50,7 @@ const char *annotation_suggest(enum annotation_kind kind, const char *name)
                 if (known[i].kind != kind)
                         continue;
                 if (strcmp(name, known[i].name) == 0)
-                        return NULL;
+                        return nullptr;
                 normalize(want, known[i].name);
                 /* The lengths rule out most names, and every Service is checked whenever it changes. */
                 if (labs((long)strlen(have) - (long)strlen(want)) > TYPO_DISTANCE_MAX)
@@ -58,7 +58,7 @@ const char *annotation_suggest(enum annotation_kind kind, const char *name)
                 if (typo_distance(have, want) <= TYPO_DISTANCE_MAX)
                         return known[i].name;
         }
-        return NULL;
+        return nullptr;
 }
 
 bool annotation_find_typo(
@@ -66,7 +66,7 @@ bool annotation_find_typo(
 {
         for (size_t i = 0; i < o->annotations.n; i++) {
                 const char *slash = strchr(o->annotations.v[i].key, '/');
-                const char *meant = slash ? annotation_suggest(kind, slash + 1) : NULL;
+                const char *meant = slash ? annotation_suggest(kind, slash + 1) : nullptr;
 
                 if (!meant)
                         continue;
@@ -97,7 +97,8 @@ static bool is_one_of(const char *word, const char *const *words)
 
 static bool is_effect(const char *word)
 {
-        return is_one_of(word, (const char *const[]){ "NoSchedule", "PreferNoSchedule", "NoExecute", NULL });
+        return is_one_of(
+                word, (const char *const[]){ "NoSchedule", "PreferNoSchedule", "NoExecute", nullptr });
 }
 
 /* True if @word is a valid key, but reads like a switch, a wildcard or an effect. */
@@ -106,10 +107,10 @@ static bool is_unlikely_key(const char *word)
         return is_effect(word) ||
                 is_one_of(word,
                         (const char *const[]){
-                                "true", "false", "yes", "no", "on", "off", "all", "any", "none", NULL });
+                                "true", "false", "yes", "no", "on", "off", "all", "any", "none", nullptr });
 }
 
-/* Returns "key" or "key=value" for an @entry of the form key[=value][:effect], and otherwise NULL. */
+/* Returns "key" or "key=value" for an @entry of the form key[=value][:effect], and otherwise nullptr. */
 static const char *parse_taint(struct arena *a, const char *entry)
 {
         CLEANUP(freep) char *key = xstrdup(entry);
@@ -118,7 +119,7 @@ static const char *parse_taint(struct arena *a, const char *entry)
         const bool is_valid = selector_is_label_key(name) && (!effect || is_effect(effect));
 
         if (!is_valid)
-                return NULL;
+                return nullptr;
         return value && *value ? arena_printf(a, "%s=%s", name, value) : arena_dup(a, name);
 }
 
@@ -130,14 +131,14 @@ struct str_list annotation_taints(const struct object *adv, const char **warning
         static const char separators[] = ", \t\r\n";
         const char *text = annotation_get(adv, ADV_TAINTS_ANNOTATION);
         struct str_list taints = { .n = 0 };
-        CLEANUP(freep) char *copy = NULL;
+        CLEANUP(freep) char *copy = nullptr;
         char *rest, *entry;
 
         if (!text)
                 return taints;
         taints.v = arena_calloc(adv->arena, ADV_TAINTS_MAX, sizeof(*taints.v));
         copy = xstrdup(text);
-        for (entry = strtok_r(copy, separators, &rest); entry; entry = strtok_r(NULL, separators, &rest)) {
+        for (entry = strtok_r(copy, separators, &rest); entry; entry = strtok_r(nullptr, separators, &rest)) {
                 if (taints.n == ADV_TAINTS_MAX) {
                         object_set_error(warning, adv->arena,
                                 TAINTS_PROBLEM "only the first %d taints apply; remove the others",
@@ -172,5 +173,5 @@ const char *annotation_get(const struct object *o, const char *suffix)
                                 return kv->value;
                 }
         }
-        return NULL;
+        return nullptr;
 }

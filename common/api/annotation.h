@@ -49,7 +49,7 @@ enum annotation_kind {
 
 #define ANNOTATION_TYPO_MAX 160
 
-/* If @name is a misspelling of an annotation of @kind, returns the correct name, and otherwise NULL. Case,
+/* If @name is a misspelling of an annotation of @kind, returns the correct name, and otherwise nullptr. Case,
  * separators and up to TYPO_DISTANCE_MAX other characters may be wrong. */
 const char *annotation_suggest(enum annotation_kind kind, const char *name);
 
@@ -64,6 +64,6 @@ void annotation_warn_about_typo(const char **warning, enum annotation_kind kind,
 struct str_list annotation_taints(const struct object *adv, const char **warning);
 
 /* Returns the annotation "metallb.io/<suffix>" of an object of any kind, falling back to
- * "metallb.universe.tf/<suffix>". The metallb.io key wins even if its value is empty. Returns NULL if neither
- * key is present. */
+ * "metallb.universe.tf/<suffix>". The metallb.io key wins even if its value is empty. Returns nullptr if
+ * neither key is present. */
 const char *annotation_get(const struct object *o, const char *suffix);

@@ -18,8 +18,8 @@ struct bgpadv {
         uint8_t prepends; /* spec.asPathPrepend; 0 if absent. */
         struct str_list avoided_taints; /* From ADV_TAINTS_ANNOTATION. */
         bool link_bandwidth; /* BGPADV_BANDWIDTH_ANNOTATION is "true". */
-        const char *error; /* Why the BGPAdvertisement is invalid; NULL if it is valid by itself. */
-        const char *warning; /* Why a field or an annotation is ignored, or NULL. */
+        const char *error; /* Why the BGPAdvertisement is invalid; nullptr if it is valid by itself. */
+        const char *warning; /* Why a field or an annotation is ignored, or nullptr. */
 };
 
 int bgpadv_decode(struct object **ret, const cJSON *json) MUST_CHECK;

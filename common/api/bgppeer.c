@@ -40,13 +40,13 @@ static void require_one_of(const struct spec_reader *r, const char *a, bool has_
 
 /* ---- settings that come from the node ---- */
 
-/* Returns the key that follows @prefix in @text, or NULL. */
+/* Returns the key that follows @prefix in @text, or nullptr. */
 static const char *key_after(const char *text, const char *prefix)
 {
         if (strncmp(text, prefix, strlen(prefix)) != 0)
-                return NULL;
+                return nullptr;
         text += strlen(prefix);
-        return selector_is_label_key(text) ? text : NULL;
+        return selector_is_label_key(text) ? text : nullptr;
 }
 
 static struct bgppeer_source parse_source(const char *text)
@@ -336,8 +336,8 @@ bool bgppeer_has_family(const struct bgppeer *p, enum ip_family family)
 static void fill_secret(struct object *o, const cJSON *json)
 {
         struct bgppeer_secret *s = (struct bgppeer_secret *)o;
-        const char *encoded = json_str_at(json, "data.password", NULL);
-        CLEANUP(freep) char *password = NULL;
+        const char *encoded = json_str_at(json, "data.password", nullptr);
+        CLEANUP(freep) char *password = nullptr;
 
         s->password = "";
         if (strcmp(json_str_at(json, "type", ""), SECRET_TYPE) != 0)

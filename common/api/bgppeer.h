@@ -58,8 +58,9 @@ struct bgppeer {
         bool multihop; /* spec.ebgpMultiHop. */
         bool dual_stack; /* spec.dualStackAddressFamily. */
         bool disable_mp; /* spec.disableMP, which has no effect. */
-        const char *error; /* Why the BGPPeer is invalid; NULL if it is valid. */
-        const char *warning; /* A setting that MetalLB accepts but that is harmful or cannot work, or NULL. */
+        const char *error; /* Why the BGPPeer is invalid; nullptr if it is valid. */
+        /* A setting that MetalLB accepts but that is harmful or cannot work, or nullptr. */
+        const char *warning;
 };
 
 int bgppeer_decode(struct object **ret, const cJSON *json) MUST_CHECK;
@@ -80,7 +81,7 @@ bool bgppeer_has_family(const struct bgppeer *p, enum ip_family family);
 struct bgppeer_secret { /* A Secret of the type kubernetes.io/basic-auth. */
         struct object meta;
         const char *password; /* May be "", which turns TCP MD5 off. */
-        const char *error; /* Completes the sentence "Secret NAME ...". NULL if the Secret is usable. */
+        const char *error; /* Completes the sentence "Secret NAME ...". nullptr if the Secret is usable. */
 };
 
 int bgppeer_secret_decode(struct object **ret, const cJSON *json) MUST_CHECK;
@@ -95,7 +96,7 @@ struct bfdprofile { /* An absent field has FRR's default, as in MetalLB. */
         uint8_t detect_multiplier;
         uint8_t minimum_ttl; /* Applies only to multihop sessions. */
         bool echo_mode, passive_mode;
-        const char *error; /* Why the BFDProfile is invalid; NULL if it is valid. */
+        const char *error; /* Why the BFDProfile is invalid; nullptr if it is valid. */
 };
 
 int bfdprofile_decode(struct object **ret, const cJSON *json) MUST_CHECK;

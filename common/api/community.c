@@ -14,7 +14,7 @@ static bool parse_numbers(uint32_t *ret, size_t n, uint32_t max, const char *tex
 {
         for (size_t i = 0; i < n; i++) {
                 size_t digits = strspn(text, "0123456789");
-                unsigned long long value = strtoull(text, NULL, 10);
+                unsigned long long value = strtoull(text, nullptr, 10);
                 bool is_number = digits > 0 && digits <= DIGITS_MAX && value <= max;
 
                 if (!is_number)
@@ -82,7 +82,7 @@ static int by_name(const void *a, const void *b)
 static void fill_community(struct object *o, const cJSON *json)
 {
         struct community *c = (struct community *)o;
-        const cJSON *list = NULL, *item;
+        const cJSON *list = nullptr, *item;
         struct err e = { 0 };
 
         if (json_arr(json_at(json, "spec"), "communities", &list) == -EPROTOTYPE)

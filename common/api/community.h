@@ -24,7 +24,7 @@ struct community {
         struct object meta;
         struct community_alias *aliases; /* Sorted by name. */
         size_t n_aliases;
-        const char *error; /* Why the Community is invalid; NULL if it is valid. */
+        const char *error; /* Why the Community is invalid; nullptr if it is valid. */
 };
 
 int community_decode(struct object **ret, const cJSON *json) MUST_CHECK;
@@ -32,4 +32,5 @@ static inline const struct community *community_of(const struct object *o)
 {
         return (const struct community *)o;
 }
-const struct community_alias *community_find(const struct community *c, const char *name); /* May be NULL. */
+/* May be nullptr. */
+const struct community_alias *community_find(const struct community *c, const char *name);

@@ -6,20 +6,20 @@
 
 static const struct {
         const char *parent, *key;
-        const char *neutral; /* The value that means the same as an absent key; NULL if there is none. */
+        const char *neutral; /* The value that means the same as an absent key; nullptr if there is none. */
 } settings[] = {
         { "spec", "externalTrafficPolicy", "Cluster" },
         /* A node's own SYNs are internal traffic for some proxies. */
         { "spec", "internalTrafficPolicy", "Cluster" },
         { "spec", "sessionAffinity", "None" },
-        { "spec", "trafficDistribution", NULL },
-        { "metadata.annotations", "service.beta.kubernetes.io/load-balancer-source-ranges", NULL },
+        { "spec", "trafficDistribution", nullptr },
+        { "metadata.annotations", "service.beta.kubernetes.io/load-balancer-source-ranges", nullptr },
         { "metadata.annotations", "service.kubernetes.io/topology-mode", "Disabled" },
         { "metadata.annotations", "service.kubernetes.io/topology-aware-hints", "Disabled" },
         /* With these three, only some nodes may proxy the Service. */
-        { "metadata.annotations", "service.cilium.io/node", NULL },
-        { "metadata.annotations", "service.cilium.io/node-selector", NULL },
-        { "metadata.labels", "service.kubernetes.io/service-proxy-name", NULL },
+        { "metadata.annotations", "service.cilium.io/node", nullptr },
+        { "metadata.annotations", "service.cilium.io/node-selector", nullptr },
+        { "metadata.labels", "service.kubernetes.io/service-proxy-name", nullptr },
 };
 
 static bool is_neutral(const char *value, const char *neutral)

@@ -44,7 +44,7 @@ static bool is_first_of_node(const struct endpointslice_endpoint *p, size_t i)
 static const struct endpointslice_api_servers *decode_api_servers(
         struct object *o, const cJSON *json, const cJSON *endpoints)
 {
-        const cJSON *ports = NULL, *item;
+        const cJSON *ports = nullptr, *item;
         struct endpointslice_api_servers *s;
         struct ip *ips;
         int64_t port = 0;
@@ -53,12 +53,12 @@ static const struct endpointslice_api_servers *decode_api_servers(
                 strcmp(json_str_at(json, "metadata.namespace", ""), "default") != 0 ||
                 json_arr(json, "ports", &ports) < 0 || json_int(ports->child, "port", &port) < 0 ||
                 port < 1 || port > UINT16_MAX)
-                return NULL;
+                return nullptr;
         s = arena_calloc(o->arena, 1, sizeof(*s));
         ips = arena_calloc(o->arena, (size_t)cJSON_GetArraySize(endpoints), sizeof(*ips));
         *s = (struct endpointslice_api_servers){ .ips = ips, .port = (uint16_t)port };
         cJSON_ArrayForEach (item, endpoints) {
-                const cJSON *addresses = NULL;
+                const cJSON *addresses = nullptr;
 
                 if (json_arr(item, "addresses", &addresses) == 0 && cJSON_IsString(addresses->child) &&
                         is_usable(item))
@@ -117,8 +117,8 @@ static void count_endpoint(struct endpointslice_node *node, const struct endpoin
 static void fill_endpointslice(struct object *o, const cJSON *json)
 {
         struct endpointslice *s = (struct endpointslice *)o;
-        const cJSON *list = NULL, *item, *labels = json_at(json_at(json, "metadata"), "labels");
-        CLEANUP(freep) struct endpointslice_endpoint *endpoints = NULL;
+        const cJSON *list = nullptr, *item, *labels = json_at(json_at(json, "metadata"), "labels");
+        CLEANUP(freep) struct endpointslice_endpoint *endpoints = nullptr;
         size_t n = 0, n_nodes = 0;
 
         s->service = object_text(o->arena, labels, ENDPOINTSLICE_SERVICE_LABEL);
@@ -182,7 +182,7 @@ int endpointslice_decode_with_ports(struct object **ret, const cJSON *json)
 static void fill_pods(struct object *o, const cJSON *json)
 {
         struct endpointslice_pods *s = (struct endpointslice_pods *)o;
-        const cJSON *list = NULL, *item;
+        const cJSON *list = nullptr, *item;
 
         s->service = object_text(o->arena, json_at(json, "metadata.labels"), ENDPOINTSLICE_SERVICE_LABEL);
         s->address_type = object_text(o->arena, json, "addressType");
@@ -199,7 +199,7 @@ static void fill_pods(struct object *o, const cJSON *json)
                 if (strcmp(json_str_at(ref, "kind", ""), "Pod") != 0 ||
                         strcmp(json_str_at(ref, "namespace", ""),
                                 json_str_at(json, "metadata.namespace", "")) != 0)
-                        ref = NULL;
+                        ref = nullptr;
                 s->ready[s->n_ready].node = object_text(o->arena, item, "nodeName");
                 s->ready[s->n_ready].name = object_text(o->arena, ref, "name");
                 s->ready[s->n_ready++].uid = object_text(o->arena, ref, "uid");

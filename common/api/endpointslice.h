@@ -41,9 +41,9 @@ struct endpointslice {
         bool has_hints; /* An endpoint has topology hints. */
         bool is_ipv6; /* addressType is IPv6. */
         /* Set only for default/kubernetes, and only if that EndpointSlice has an endpoint and a port.
-         * Otherwise NULL. */
+         * Otherwise nullptr. */
         const struct endpointslice_api_servers *api_servers;
-        /* NULL unless endpointslice_decode_with_ports() has found some. */
+        /* nullptr unless endpointslice_decode_with_ports() has found some. */
         const struct endpointslice_ports *ports;
 };
 

@@ -13,7 +13,7 @@
         { \
                 __VA_ARGS__, \
                 { \
-                        .key = NULL \
+                        .key = nullptr \
                 } \
         }
 #define FIELD(name) { .key = (name) }
@@ -28,7 +28,7 @@
 #define MANAGERS_MAX           64
 #define MESSAGE_MAX            32768 /* The API server's limit for a condition's message. */
 
-static const struct json_mask all_members[] = { FIELD("*"), FIELD(NULL) };
+static const struct json_mask all_members[] = { FIELD("*"), FIELD(nullptr) };
 
 static const struct json_mask service_annotations[] = {
         SERVICE_ANNOTATION_KEYS(WHOLE_ANNOTATION),
@@ -40,18 +40,18 @@ static const struct json_mask service_annotations[] = {
         FIELD("service.kubernetes.io/topology-aware-hints"),
         FIELD("service.cilium.io/node"),
         FIELD("service.cilium.io/node-selector"),
-        FIELD(NULL),
+        FIELD(nullptr),
 };
 
 static const struct json_mask service_labels[] = {
         FIELD("service.kubernetes.io/service-proxy-name"), /* For comparable.c. */
         FIELD("*"),
-        FIELD(NULL),
+        FIELD(nullptr),
 };
 
 static const struct json_mask managed_status[] = {
         { "f:status", MEMBERS({ "f:loadBalancer", MEMBERS(FIELD("f:ingress")) }) },
-        FIELD(NULL),
+        FIELD(nullptr),
 };
 
 static const struct json_mask service_metadata[] = {
@@ -60,11 +60,11 @@ static const struct json_mask service_metadata[] = {
         { "annotations", service_annotations, .max_members = SERVICE_ANNOTATIONS_MAX + 1 },
         { "managedFields", MEMBERS(FIELD("manager"), { "fieldsV1", .members = managed_status }),
                 .max_items = MANAGERS_MAX },
-        FIELD(NULL),
+        FIELD(nullptr),
 };
 
 static const struct json_mask port_fields[] = { FIELD("port"), FIELD("protocol"), FIELD("name"),
-        FIELD("targetPort"), FIELD("appProtocol"), FIELD(NULL) };
+        FIELD("targetPort"), FIELD("appProtocol"), FIELD(nullptr) };
 
 static const struct json_mask service_spec[] = {
         FIELD("type"),
@@ -83,15 +83,15 @@ static const struct json_mask service_spec[] = {
         { "externalIPs", .max_items = SERVICE_EXTERNAL_IPS_MAX + 1 },
         { "selector", all_members, .max_members = SERVICE_SELECTOR_MAX + 1 },
         { "ports", port_fields, .max_items = SERVICE_PORTS_MAX + 1 },
-        FIELD(NULL),
+        FIELD(nullptr),
 };
 
 static const struct json_mask condition_fields[] = { FIELD("type"), FIELD("status"), FIELD("reason"),
         FIELD("observedGeneration"), FIELD("lastTransitionTime"), { "message", .max_text = MESSAGE_MAX },
-        FIELD(NULL) };
+        FIELD(nullptr) };
 
 static const struct json_mask port_status[] = { FIELD("port"), FIELD("protocol"),
-        { "error", .max_text = SERVICE_TEXT_MAX }, FIELD(NULL) };
+        { "error", .max_text = SERVICE_TEXT_MAX }, FIELD(nullptr) };
 
 /* No IP of a status is dropped, because it would then look free. */
 static const struct json_mask load_balancer_status[] = {
@@ -99,14 +99,14 @@ static const struct json_mask load_balancer_status[] = {
                 MEMBERS(FIELD("ip"), FIELD("hostname"), FIELD("ipMode"),
                         { "ports", port_status, .max_items = SERVICE_PORTS_MAX }),
                 .max_items = UINT_MAX },
-        FIELD(NULL),
+        FIELD(nullptr),
 };
 
 static const struct json_mask service_status[] = {
         { "loadBalancer", .members = load_balancer_status },
         /* A condition that is dropped would be written again and again. */
         { "conditions", condition_fields, .max_items = UINT_MAX },
-        FIELD(NULL),
+        FIELD(nullptr),
 };
 
 static const struct json_mask service_fields[] = {
@@ -115,7 +115,7 @@ static const struct json_mask service_fields[] = {
         { "metadata", .members = service_metadata },
         { "spec", .members = service_spec },
         { "status", .members = service_status },
-        FIELD(NULL),
+        FIELD(nullptr),
 };
 
 static const struct json_mask endpoint_fields[] = {
@@ -124,13 +124,13 @@ static const struct json_mask endpoint_fields[] = {
         { "conditions", MEMBERS(FIELD("ready"), FIELD("serving"), FIELD("terminating")) },
         { "targetRef", MEMBERS(FIELD("kind"), FIELD("namespace"), FIELD("name"), FIELD("uid")) },
         { "hints", all_members, .max_members = 1 },
-        FIELD(NULL),
+        FIELD(nullptr),
 };
 
 static const struct json_mask endpointslice_metadata[] = {
         BASIC_METADATA,
         { "labels", MEMBERS(FIELD("kubernetes.io/service-name")) },
-        FIELD(NULL),
+        FIELD(nullptr),
 };
 
 static const struct json_mask endpointslice_fields[] = {
@@ -140,21 +140,21 @@ static const struct json_mask endpointslice_fields[] = {
         { "metadata", .members = endpointslice_metadata },
         { "endpoints", endpoint_fields, .max_items = ENDPOINTS_MAX },
         { "ports", MEMBERS(FIELD("name"), FIELD("port")), .max_items = SERVICE_PORTS_MAX },
-        FIELD(NULL),
+        FIELD(nullptr),
 };
 
 static const struct json_mask namespace_metadata[] = {
         BASIC_METADATA,
         { "labels", all_members, .max_members = OBJECT_LABELS_MAX + 1 },
         FIELD("annotations"), /* Its members are dropped, because nothing uses those of a Namespace. */
-        FIELD(NULL),
+        FIELD(nullptr),
 };
 
 static const struct json_mask namespace_fields[] = {
         FIELD("apiVersion"),
         FIELD("kind"),
         { "metadata", .members = namespace_metadata },
-        FIELD(NULL),
+        FIELD(nullptr),
 };
 
 const struct json_mask *field_mask_of(const struct resource_type *type)
@@ -171,5 +171,5 @@ const struct json_mask *field_mask_of(const struct resource_type *type)
         for (size_t i = 0; i < ARRAY_LEN(masks); i++)
                 if (masks[i].type == type)
                         return &masks[i].mask;
-        return NULL;
+        return nullptr;
 }

@@ -6,5 +6,5 @@
 #include "common/api/resource.h"
 #include "common/base/json_prune.h"
 
-/* Returns NULL if objects of @type are only read whole. */
+/* Returns nullptr if objects of @type are only read whole. */
 const struct json_mask *field_mask_of(const struct resource_type *type);

@@ -96,7 +96,7 @@ char *kv_trim(const char *text)
 
 static const char *copy_value(struct arena *a, const char *value, const struct kv_filter *filter)
 {
-        CLEANUP(freep) char *trimmed = filter->prefixes ? kv_trim(value) : NULL;
+        CLEANUP(freep) char *trimmed = filter->prefixes ? kv_trim(value) : nullptr;
         char shortened[LABEL_VALUE_MAX];
 
         if (trimmed)
@@ -114,7 +114,7 @@ static bool is_known(const char *key, const char *const *known)
 
 struct kv_list kv_list_from_filtered(struct arena *a, const cJSON *json, struct kv_filter *filter)
 {
-        CLEANUP(freep) struct kv_member *members = NULL;
+        CLEANUP(freep) struct kv_member *members = nullptr;
         struct kv_list l = { 0 };
         const cJSON *item;
         size_t n = 0, n_counted = 0;
@@ -155,7 +155,7 @@ struct kv_list kv_list_from_prefixed(struct arena *a, const cJSON *json, const c
 
 struct kv_list kv_list_from(struct arena *a, const cJSON *json)
 {
-        return kv_list_from_prefixed(a, json, NULL);
+        return kv_list_from_prefixed(a, json, nullptr);
 }
 
 struct kv_list kv_list_with(struct arena *a, const struct kv_list *l, const char *key, const char *value)
@@ -174,10 +174,10 @@ struct kv_list kv_list_with(struct arena *a, const struct kv_list *l, const char
 
 const char *kv_get(const struct kv_list *l, const char *key)
 {
-        const struct kv want = { key, NULL }, *found;
+        const struct kv want = { key, nullptr }, *found;
 
-        found = l->n > 0 ? bsearch(&want, l->v, l->n, sizeof(*l->v), kv_cmp) : NULL;
-        return found ? found->value : NULL;
+        found = l->n > 0 ? bsearch(&want, l->v, l->n, sizeof(*l->v), kv_cmp) : nullptr;
+        return found ? found->value : nullptr;
 }
 
 static uint32_t hash_of(const char *text)

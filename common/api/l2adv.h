@@ -20,12 +20,12 @@ struct l2adv {
         struct l2adv_preference *preferences;
         size_t n_preferences;
         struct str_list avoided_taints; /* From ADV_TAINTS_ANNOTATION. */
-        /* Why the L2Advertisement is invalid and must not be used; NULL if it is usable. */
+        /* Why the L2Advertisement is invalid and must not be used; nullptr if it is usable. */
         const char *error;
-        /* A problem that leaves the L2Advertisement usable, or NULL. The valid parts of the spec are decoded
-         * and take effect. */
+        /* A problem that leaves the L2Advertisement usable, or nullptr. The valid parts of the spec are
+         * decoded and take effect. */
         const char *warning;
-        /* About ADV_TAINTS_ANNOTATION, or NULL. It does not make the object invalid. */
+        /* About ADV_TAINTS_ANNOTATION, or nullptr. It does not make the object invalid. */
         const char *taints_warning;
         /* At least one selector could not be parsed. Such a selector matches nothing. */
         bool has_invalid_selector;
@@ -38,7 +38,7 @@ static inline const struct l2adv *l2adv_of(const struct object *o)
         return (const struct l2adv *)o;
 }
 
-/* Returns the error or, if there is no error, the warning. Returns NULL if @l is fully valid. */
+/* Returns the error or, if there is no error, the warning. Returns nullptr if @l is fully valid. */
 static inline const char *l2adv_config_error(const struct l2adv *l)
 {
         return l->error ? l->error : l->warning;

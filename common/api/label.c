@@ -20,7 +20,7 @@ const char *label_value(char out[static LABEL_VALUE_MAX], const char *name)
                 memcpy(out, name, len + 1);
                 return out;
         }
-        if (EVP_Digest(name, len, digest, NULL, EVP_sha256(), NULL) != 1)
+        if (EVP_Digest(name, len, digest, nullptr, EVP_sha256(), nullptr) != 1)
                 alloc_failed();
         memcpy(out, name, PREFIX_BYTES);
         out[PREFIX_BYTES] = '-';

@@ -9,7 +9,7 @@
 
 static void fill_ips(struct pod *p, const cJSON *status)
 {
-        const cJSON *list = NULL, *item;
+        const cJSON *list = nullptr, *item;
         size_t capacity = 1;
 
         if (json_arr(status, "podIPs", &list) == 0)
@@ -23,7 +23,7 @@ static void fill_ips(struct pod *p, const cJSON *status)
                 p->n_ips = 1;
 }
 
-/* Returns the item of @list that has this @name, or NULL. */
+/* Returns the item of @list that has this @name, or nullptr. */
 static const cJSON *find_named(const cJSON *list, const char *name)
 {
         const cJSON *item;
@@ -31,7 +31,7 @@ static const cJSON *find_named(const cJSON *list, const char *name)
         cJSON_ArrayForEach (item, list)
                 if (strcmp(json_str_at(item, "name", ""), name) == 0)
                         return item;
-        return NULL;
+        return nullptr;
 }
 
 static const char *speaker_container_name(const cJSON *json)
@@ -113,7 +113,7 @@ static void fill_tolerations(struct pod *p, const cJSON *list)
 
 static void fill_conditions(struct pod *p, const cJSON *status)
 {
-        const cJSON *conditions = NULL, *item;
+        const cJSON *conditions = nullptr, *item;
 
         (void)json_arr(status, "conditions", &conditions);
         cJSON_ArrayForEach (item, conditions) {
@@ -130,7 +130,7 @@ static void fill_conditions(struct pod *p, const cJSON *status)
 static void fill_pod(struct object *o, const cJSON *json)
 {
         struct pod *p = (struct pod *)o;
-        const cJSON *status = json_at(json, "status"), *containers = NULL;
+        const cJSON *status = json_at(json, "status"), *containers = nullptr;
 
         p->node = object_text(o->arena, json_at(json, "spec"), "nodeName");
         p->service_account = object_text(o->arena, json_at(json, "spec"), "serviceAccountName");
@@ -172,7 +172,7 @@ static const char *read_annotation(const cJSON *json, const char *key)
 
 uint32_t status_read_uid_hash(const cJSON *json)
 {
-        return (uint32_t)strtoull(read_annotation(json, STATUS_SERVICE_UID_HASH), NULL, 16);
+        return (uint32_t)strtoull(read_annotation(json, STATUS_SERVICE_UID_HASH), nullptr, 16);
 }
 
 struct ip_pair status_read_ips(const cJSON *json)
@@ -195,7 +195,7 @@ bool status_is_for(uint32_t uid_hash, const struct object *service)
 static void fill_l2status(struct object *o, const cJSON *json)
 {
         struct l2status *s = (struct l2status *)o;
-        const cJSON *status = json_at(json, "status"), *list = NULL, *item;
+        const cJSON *status = json_at(json, "status"), *list = nullptr, *item;
 
         s->node = object_text(o->arena, status, "node");
         s->service_name = object_text(o->arena, status, "serviceName");
@@ -214,7 +214,7 @@ static void fill_l2status(struct object *o, const cJSON *json)
                 return;
         s->interfaces.v = arena_calloc(o->arena, (size_t)cJSON_GetArraySize(list), sizeof(*s->interfaces.v));
         cJSON_ArrayForEach (item, list) {
-                const char *name = json_str_at(item, "name", NULL);
+                const char *name = json_str_at(item, "name", nullptr);
 
                 if (name)
                         s->interfaces.v[s->interfaces.n++] = arena_dup(o->arena, name);
@@ -241,7 +241,7 @@ static void fill_config_map(struct object *o, const cJSON *json)
 {
         const char *text = json_str_at(json_at(json, "data"), "config", "");
 
-        ((struct config_map *)o)->is_legacy_config = strstr(text, "address-pools") != NULL;
+        ((struct config_map *)o)->is_legacy_config = strstr(text, "address-pools") != nullptr;
 }
 
 int config_map_decode(struct object **ret, const cJSON *json)

@@ -84,7 +84,7 @@ static void fill_pod_cidrs(struct node *n, const cJSON *list)
         n->pod_cidrs = arena_calloc(n->meta.arena, (size_t)cJSON_GetArraySize(list), sizeof(*n->pod_cidrs));
         cJSON_ArrayForEach (item, list) {
                 if (cJSON_IsString(item) &&
-                        ip_prefix_parse(&n->pod_cidrs[n->n_pod_cidrs], item->valuestring, NULL) == 0)
+                        ip_prefix_parse(&n->pod_cidrs[n->n_pod_cidrs], item->valuestring, nullptr) == 0)
                         n->n_pod_cidrs++;
         }
 }
@@ -140,7 +140,7 @@ static void fill_node(struct object *o, const cJSON *json)
                 }
         }
         n->unschedulable = cJSON_IsTrue(json_at(json, "spec.unschedulable"));
-        n->excluded = kv_get(&o->labels, NODE_EXCLUDE_LABEL) != NULL;
+        n->excluded = kv_get(&o->labels, NODE_EXCLUDE_LABEL) != nullptr;
         n->is_being_removed = o->deleting;
         fill_taints(n, json_at(json, "spec.taints"));
         fill_addresses(n, json_at(json, "status.addresses"));

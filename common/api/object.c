@@ -10,7 +10,7 @@
  * block. */
 #define MEASURE_ARENA_SIZE 4096
 
-const char *const object_annotation_prefixes[] = { "metallb.io/", "metallb.universe.tf/", NULL };
+const char *const object_annotation_prefixes[] = { "metallb.io/", "metallb.universe.tf/", nullptr };
 
 struct object *object_free(struct object *o)
 {
@@ -18,7 +18,7 @@ struct object *object_free(struct object *o)
                 o->extra_refs--;
         else if (o)
                 (void)arena_free(o->arena);
-        return NULL;
+        return nullptr;
 }
 
 struct object *object_ref(const struct object *o)
@@ -123,7 +123,7 @@ static struct object *build_in_arena(size_t arena_bytes, const struct object_kin
  * matters more than time here, because ten thousand objects decode in a second but are kept for hours. */
 int object_build(struct object **ret, const struct object_kind *kind, const cJSON *json)
 {
-        CLEANUP(object_freep) struct object *measured = NULL;
+        CLEANUP(object_freep) struct object *measured = nullptr;
         const char *name = "";
 
         assert(kind->size >= sizeof(struct object));
@@ -144,10 +144,10 @@ struct condition_list condition_list_from(struct arena *a, const cJSON *json)
         if (!cJSON_IsArray(json))
                 return l;
         cJSON_ArrayForEach (item, json)
-                n += json_str_at(item, "type", NULL) != NULL;
+                n += json_str_at(item, "type", nullptr) != nullptr;
         l.v = arena_calloc(a, n, sizeof(*l.v));
         cJSON_ArrayForEach (item, json) {
-                if (!json_str_at(item, "type", NULL))
+                if (!json_str_at(item, "type", nullptr))
                         continue;
                 l.v[l.n++] = (struct condition){
                         .type = common_text(a, item, "type"),
@@ -166,7 +166,7 @@ const struct condition *condition_get(const struct condition_list *l, const char
         for (size_t i = 0; i < l->n; i++)
                 if (strcmp(l->v[i].type, type) == 0)
                         return &l->v[i];
-        return NULL;
+        return nullptr;
 }
 
 struct str_list str_list_from(struct arena *a, const cJSON *json)
@@ -212,7 +212,7 @@ const char *str_list_find_duplicate(const struct str_list *l, struct arena *a)
         for (size_t i = 1; i < l->n; i++)
                 if (strcmp(sorted[i - 1], sorted[i]) == 0)
                         return sorted[i];
-        return NULL;
+        return nullptr;
 }
 
 bool object_is_selected(

@@ -31,7 +31,7 @@ struct object { /* Object metadata. This struct is the first member of every dec
         struct kv_list annotations;
 };
 
-/* The annotation prefixes that are kept: "metallb.io/" and "metallb.universe.tf/", followed by NULL. Other
+/* The annotation prefixes that are kept: "metallb.io/" and "metallb.universe.tf/", followed by nullptr. Other
  * annotations are dropped because they can be large. */
 extern const char *const object_annotation_prefixes[];
 
@@ -39,7 +39,7 @@ extern const char *const object_annotation_prefixes[];
 typedef int (*object_decode_fn)(struct object **ret, const cJSON *json);
 
 /* Releases one reference to an object of any kind, and frees the object with the last reference. Accepts
- * NULL. Always returns NULL. */
+ * nullptr. Always returns nullptr. */
 struct object *object_free(struct object *o);
 /* Takes an extra reference to @o, which object_free() releases. Lets a caller keep an old version of an
  * object after a newer version has replaced it. Not thread-safe. */
@@ -53,8 +53,8 @@ struct object_kind {
         /* Optional. Copies the labels and annotations, for a kind that does not keep all of them. */
         void (*fill_maps)(struct object *o, const cJSON *json);
         /* Copies the kind's fields from @json into @o, which is zeroed except for the metadata. Allocate
-         * strings and arrays from o->arena. The callback runs twice per object, the first time only to measure
-         * the size. NULL for a kind that has only metadata. */
+         * strings and arrays from o->arena. The callback runs twice per object, the first time only to
+         * measure the size. nullptr for a kind that has only metadata. */
         void (*fill)(struct object *o, const cJSON *json);
 };
 /* Decodes an object into an arena of exactly the required size. Returns 0, or ERR_MALFORMED if metadata.name
@@ -67,7 +67,7 @@ void object_set_error(const char **error, struct arena *a, const char *fmt, ...)
 const char *object_text(struct arena *a, const cJSON *obj, const char *key);
 
 struct condition { /* A meta/v1 Condition. */
-        const char *type, *status, *reason, *message; /* Never NULL. */
+        const char *type, *status, *reason, *message; /* Never nullptr. */
         int64_t observed_generation, last_transition_s;
 };
 
@@ -77,7 +77,7 @@ struct condition_list {
 };
 
 struct condition_list condition_list_from(struct arena *a, const cJSON *json);
-/* Returns the condition of the given @type, or NULL if there is none. */
+/* Returns the condition of the given @type, or nullptr if there is none. */
 const struct condition *condition_get(const struct condition_list *l, const char *type);
 
 struct str_list {
@@ -91,7 +91,8 @@ struct str_list str_list_from(struct arena *a, const cJSON *json);
  * sets *@error, because treating a mistyped restriction as absent would lift the restriction. */
 struct str_list str_list_field(struct arena *a, const cJSON *obj, const char *field, const char **error);
 bool str_list_has(const struct str_list *l, const char *text);
-/* Returns a string that occurs more than once in @l, or NULL. Allocates a sorted copy of the list from @a. */
+/* Returns a string that occurs more than once in @l, or nullptr. Allocates a sorted copy of the list from
+ * @a. */
 const char *str_list_find_duplicate(const struct str_list *l, struct arena *a);
 /* True if @o is in @names or matches one of @selectors, or if both lists are empty. */
 bool object_is_selected(

@@ -74,7 +74,7 @@ static void drop_empty_ranges(struct pool *p)
 
 static void fill_ranges(struct pool *p, const cJSON *list)
 {
-        CLEANUP(freep) struct pool_range_entry *entries = NULL;
+        CLEANUP(freep) struct pool_range_entry *entries = nullptr;
         struct err e = { 0 };
 
         p->addresses = str_list_from(p->meta.arena, list);
@@ -114,7 +114,7 @@ static int parse_reserved(struct ip_range *ret, const char *text, struct err *e)
 static void fill_reserved(struct pool *p)
 {
         const char *text = annotation_get(&p->meta, POOL_RESERVED_ANNOTATION);
-        CLEANUP(freep) char *copy = NULL;
+        CLEANUP(freep) char *copy = nullptr;
         size_t capacity = 1;
         char *cursor;
         struct err e = { 0 };
@@ -196,7 +196,7 @@ static void fill_status(struct pool *p, const cJSON *json)
 static void fill_pool(struct object *o, const cJSON *json)
 {
         struct pool *p = (struct pool *)o;
-        const cJSON *spec = json_at(json, "spec"), *allocation = NULL;
+        const cJSON *spec = json_at(json, "spec"), *allocation = nullptr;
         const char *routed = annotation_get(o, POOL_ROUTED_ANNOTATION);
 
         p->is_routed = routed && strcmp(routed, "true") == 0;

@@ -25,9 +25,10 @@ struct pool {
         /* The other fields of spec.serviceAllocation. */
         struct str_list namespaces;
         struct selector_list ns_selectors, service_selectors;
-        const char *error; /* Why the pool is invalid; NULL if it is valid. */
-        /* Why an entry of spec.addresses is ignored, or NULL. The entry is missing from `addresses`. MetalLB accepts
-         * a range from IPv4 to IPv6 as empty, so such a range must not disable a pool that is already stored. */
+        const char *error; /* Why the pool is invalid; nullptr if it is valid. */
+        /* Why an entry of spec.addresses is ignored, or nullptr. The entry is missing from `addresses`.
+         * MetalLB accepts a range from IPv4 to IPv6 as empty, so such a range must not disable a pool that is
+         * already stored. */
         const char *ignored;
         bool has_status; /* The status has the assigned and available counts of both IP families. */
         /* Counters from the status; valid only if has_status is true. */
@@ -45,7 +46,7 @@ static inline const struct pool *pool_of(const struct object *o)
 }
 /* True if both pools have the same ranges in the same order. */
 bool pool_same_ranges(const struct pool *a, const struct pool *b);
-/* Returns why the pool must not be stored like this, or NULL. */
+/* Returns why the pool must not be stored like this, or nullptr. */
 static inline const char *pool_config_error(const struct pool *p)
 {
         return p->error ? p->error : p->ignored;

@@ -165,7 +165,7 @@ static int read_expression(
         struct selector_requirement *req, struct arena *a, const cJSON *json, struct err *e)
 {
         const char *key = "", *op = "";
-        const cJSON *values = NULL;
+        const cJSON *values = nullptr;
 
         if (!cJSON_IsObject(json))
                 return err_set(e, -EINVAL, "not an object");
@@ -219,7 +219,7 @@ static int compare_by_key(const void *a, const void *b)
 
 int selector_parse(const struct selector **ret, struct arena *a, const cJSON *json, struct err *e)
 {
-        const cJSON *labels = NULL, *expressions = NULL;
+        const cJSON *labels = nullptr, *expressions = nullptr;
         struct selector *s;
         int r;
 
@@ -231,7 +231,7 @@ int selector_parse(const struct selector **ret, struct arena *a, const cJSON *js
                 return err_set(e, -EINVAL, "matchExpressions is not a list");
         s = arena_calloc(a, 1, sizeof(*s));
         s->v = arena_calloc(a, array_size(labels) + array_size(expressions), sizeof(*s->v));
-        /* Allocate one extra element so that the array is never NULL. */
+        /* Allocate one extra element so that the array is never nullptr. */
         s->texts = arena_calloc(a, array_size(labels) + array_size(expressions) + 1, sizeof(*s->texts));
         r = read_requirements(s, a, labels, expressions, e);
         if (r < 0)
@@ -251,7 +251,7 @@ static bool has_label(const struct selector_requirement *req, const struct kv_li
         for (size_t i = 0; i < req->n_values; i++)
                 if (kv_has(labels, req->key, req->values[i]))
                         return true;
-        return !ops[req->op].has_values && kv_has(labels, req->key, NULL);
+        return !ops[req->op].has_values && kv_has(labels, req->key, nullptr);
 }
 
 static enum selector_result evaluate_requirement(
@@ -260,7 +260,7 @@ static enum selector_result evaluate_requirement(
         const bool is_positive = req->op == OP_IN || req->op == OP_EXISTS;
         /* The requirement of match_nothing() has no key. */
         const bool may_be_unread =
-                labels->rest != KV_COMPLETE && *req->key && !kv_has(labels, req->key, NULL);
+                labels->rest != KV_COMPLETE && *req->key && !kv_has(labels, req->key, nullptr);
 
         if (may_be_unread)
                 return SELECTOR_UNKNOWN;
@@ -294,13 +294,13 @@ const char *selector_text(const struct selector *s)
         return s->canonical;
 }
 
-/* Returns the first string that occurs more than once in @sorted, or NULL. */
+/* Returns the first string that occurs more than once in @sorted, or nullptr. */
 static const char *find_duplicate(const char *const *sorted, size_t n)
 {
         for (size_t i = 1; i < n; i++)
                 if (strcmp(sorted[i - 1], sorted[i]) == 0)
                         return sorted[i];
-        return NULL;
+        return nullptr;
 }
 
 static int check_duplicate_expressions(
@@ -389,7 +389,7 @@ size_t selector_list_parse_lenient(struct selector_list *ret, struct arena *a, c
         size_t n_bad = 0;
 
         for (; l.n < n; l.n++, item = item->next) {
-                if (selector_parse(&l.v[l.n], a, item, NULL) < 0) {
+                if (selector_parse(&l.v[l.n], a, item, nullptr) < 0) {
                         l.v[l.n] = match_nothing(a);
                         n_bad++;
                 }

@@ -36,19 +36,19 @@ struct kv_list { /* Key-value pairs with unique keys, sorted by key. */
 };
 
 /* Copies a JSON object of strings (labels, annotations, spec.selector) into the arena. Members that are not
- * strings are skipped. For a duplicate key, the first value wins. A NULL @json gives an empty list. */
+ * strings are skipped. For a duplicate key, the first value wins. A nullptr @json gives an empty list. */
 struct kv_list kv_list_from(struct arena *a, const cJSON *json);
-/* Like kv_list_from(), for annotations: keeps only keys that start with one of @prefixes, a NULL-terminated list,
- * and trims the values with kv_trim(). */
+/* Like kv_list_from(), for annotations: keeps only keys that start with one of @prefixes, a
+ * Null-terminated list, and trims the values with kv_trim(). */
 struct kv_list kv_list_from_prefixed(struct arena *a, const cJSON *json, const char *const *prefixes);
 /* Keeps only the hashes of the first @max labels in @json, which takes 8 bytes for each. Selectors can match such a
  * list, but kv_get() finds nothing in it. */
 struct kv_list kv_list_digest(struct arena *a, const cJSON *json, uint16_t max);
 
 struct kv_filter {
-        /* As for kv_list_from_prefixed(). NULL keeps all keys, and trims nothing. */
+        /* As for kv_list_from_prefixed(). nullptr keeps all keys, and trims nothing. */
         const char *const *prefixes;
-        /* Keys that do not count towards @max_entries, followed by NULL; or NULL. */
+        /* Keys that do not count towards @max_entries, followed by nullptr; or nullptr. */
         const char *const *known;
         size_t max_entries; /* Further entries are dropped. */
         size_t max_value; /* A longer value is replaced by its beginning and a hash of the whole. */
@@ -59,8 +59,8 @@ struct kv_list kv_list_from_filtered(struct arena *a, const cJSON *json, struct 
 /* Returns a copy of @l in which @key has @value. The copy borrows all strings. */
 struct kv_list kv_list_with(struct arena *a, const struct kv_list *l, const char *key, const char *value);
 
-const char *kv_get(const struct kv_list *l, const char *key); /* Returns NULL if @key is absent. */
-/* True if @l has the label @key with @value, or with any value if that is NULL. */
+const char *kv_get(const struct kv_list *l, const char *key); /* Returns nullptr if @key is absent. */
+/* True if @l has the label @key with @value, or with any value if that is nullptr. */
 bool kv_has(const struct kv_list *l, const char *key, const char *value);
 /* Returns a copy of @text without the white space around it, which the caller frees. A text of only white space
  * stays as it is, because that is a valid sharing key. */
@@ -90,10 +90,10 @@ struct selector_list { /* Selectors that are ORed. */
         size_t n;
 };
 
-/* Compiles a JSON array of LabelSelectors; a NULL @json gives an empty list. @field names the list in error
- * messages, for example "serviceSelectors". Returns the errors of selector_parse(). Unless @allow_duplicates
- * is set, also returns -EINVAL ("duplicate definition of <field> ...") for two equal selectors, two equal
- * expressions in one selector, or a repeated value in one expression. */
+/* Compiles a JSON array of LabelSelectors; a nullptr @json gives an empty list. @field names the list in
+ * error messages, for example "serviceSelectors". Returns the errors of selector_parse(). Unless
+ * @allow_duplicates is set, also returns -EINVAL ("duplicate definition of <field> ...") for two equal
+ * selectors, two equal expressions in one selector, or a repeated value in one expression. */
 int selector_list_parse(struct selector_list *ret, struct arena *a, const cJSON *json, const char *field,
         bool allow_duplicates, struct err *e) MUST_CHECK;
 /* Compiles the usable part of a list that selector_list_parse() rejected. Duplicates are harmless and are

@@ -5,7 +5,7 @@
 #include "common/api/object.h"
 
 struct spec_reader {
-        const cJSON *json; /* The spec; may be NULL. */
+        const cJSON *json; /* The spec; may be nullptr. */
         struct arena *arena;
         const char **error; /* Receives the first error. */
 };

@@ -25,7 +25,7 @@ void used_ips_format(
         buf_addf(out, KEY_UID "%s " KEY_INSTALLATION "%s", uid, installation);
 }
 
-/* Returns the value of @key, which ends at the next space, or NULL. */
+/* Returns the value of @key, which ends at the next space, or nullptr. */
 static const char *find_value(const char *message, const char *key)
 {
         for (const char *word = message; *word; word += strspn(word, " ")) {
@@ -33,7 +33,7 @@ static const char *find_value(const char *message, const char *key)
                         return word + strlen(key);
                 word += strcspn(word, " ");
         }
-        return NULL;
+        return nullptr;
 }
 
 static bool has_value(const char *message, const char *key, const char *wanted)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements alloc.h. A size of 0 is raised to 1, because the C library may return NULL for it. */
+/* Implements alloc.h. A size of 0 is raised to 1, because the C library may return nullptr for it. */
 #include "common/base/alloc.h"
 
 #include <cjson/cJSON.h>

@@ -10,7 +10,7 @@
 #define ALLOCATES __attribute__((returns_nonnull, warn_unused_result))
 
 /* Makes cJSON allocate here too, and sets the function that reports a failure. @report must not allocate. If
- * it is NULL, the line goes to stderr. Call this before the first thread starts. */
+ * it is nullptr, the line goes to stderr. Call this before the first thread starts. */
 void alloc_init(void (*report)(const char *message));
 /* Sets a function that is told the size of each allocation beforehand, and may end the process. */
 void alloc_set_guard(void (*guard)(size_t size));

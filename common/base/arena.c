@@ -49,13 +49,13 @@ struct arena *arena_free(struct arena *a)
         struct arena_block *next;
 
         if (!a)
-                return NULL;
+                return nullptr;
         for (struct arena_block *b = a->blocks; b; b = next) {
                 next = b->next;
                 free(b);
         }
         free(a);
-        return NULL;
+        return nullptr;
 }
 
 size_t arena_size(const struct arena *a)
@@ -105,7 +105,7 @@ void *arena_calloc(struct arena *a, size_t n, size_t size)
         void *p;
 
         if (n == 0)
-                return NULL;
+                return nullptr;
         assert(size > 0);
         if (size > SIZE_MAX / n)
                 alloc_failed();
@@ -126,7 +126,7 @@ const char *arena_dup_n(struct arena *a, const char *text, size_t len)
 
 const char *arena_dup(struct arena *a, const char *text)
 {
-        return text ? arena_dup_n(a, text, strlen(text)) : NULL;
+        return text ? arena_dup_n(a, text, strlen(text)) : nullptr;
 }
 
 const char *arena_printf(struct arena *a, const char *fmt, ...)
@@ -137,7 +137,7 @@ const char *arena_printf(struct arena *a, const char *fmt, ...)
 
         va_start(ap, fmt);
         va_copy(ap_copy, ap);
-        n = vsnprintf(NULL, 0, fmt, ap);
+        n = vsnprintf(nullptr, 0, fmt, ap);
         if (n < 0) /* The text would exceed INT_MAX bytes. */
                 alloc_failed();
         p = alloc_aligned(a, (size_t)n + 1, 1);

@@ -12,7 +12,7 @@ struct arena;
  * arena, so an arena that never outgrows that block costs one malloc(). Later blocks get larger as the arena
  * grows. */
 struct arena *arena_new(size_t first_size) MUST_CHECK;
-struct arena *arena_free(struct arena *a); /* Accepts NULL. Always returns NULL. */
+struct arena *arena_free(struct arena *a); /* Accepts nullptr. Always returns nullptr. */
 DEFINE_CLEANUP(struct arena, arena_free);
 
 size_t arena_size(const struct arena *a); /* Bytes taken from malloc(), for limits and metrics. */
@@ -20,11 +20,12 @@ size_t arena_size(const struct arena *a); /* Bytes taken from malloc(), for limi
  * same calls would fit into a single block. */
 size_t arena_used(const struct arena *a);
 
-/* Allocates a zeroed array of @n elements, aligned for any type of @size bytes. If @n is 0, returns NULL. */
+/* Allocates a zeroed array of @n elements, aligned for any type of @size bytes. If @n is 0, returns
+ * nullptr. */
 void *arena_calloc(struct arena *a, size_t n, size_t size);
-const char *arena_dup(struct arena *a, const char *text); /* Returns NULL if @text is NULL. */
+const char *arena_dup(struct arena *a, const char *text); /* Returns nullptr if @text is nullptr. */
 const char *arena_dup_n(struct arena *a, const char *text, size_t len);
 const char *arena_printf(struct arena *a, const char *fmt, ...) PRINTF_LIKE(2, 3);
 /* Returns a new array in the arena with the @n strings in strcmp() order. Only the pointers are copied. If @n
- * is 0, returns NULL. */
+ * is 0, returns nullptr. */
 const char **arena_sort(struct arena *a, const char *const *strings, size_t n);

@@ -9,5 +9,5 @@ void freep(void *p)
         void **owner = p;
 
         free(*owner);
-        *owner = NULL;
+        *owner = nullptr;
 }

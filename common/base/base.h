@@ -19,12 +19,12 @@
 
 #define container_of(p, T, m) ((T *)(void *)((char *)(p) - offsetof(T, m)))
 
-/* Returns the pointer @p and sets @p to NULL. This transfers ownership: the CLEANUP handler of @p then does
- * nothing. */
+/* Returns the pointer @p and sets @p to nullptr. This transfers ownership: the CLEANUP handler of @p then
+ * does nothing. */
 #define TAKE(p) \
         __extension__({ \
                 typeof(p) *src_ = &(p), tmp_ = *src_; \
-                *src_ = NULL; \
+                *src_ = nullptr; \
                 tmp_; \
         })
 
@@ -36,5 +36,5 @@
         } \
         struct require_semicolon
 
-/* Cleanup handler for a local variable that must be passed to free(): CLEANUP(freep) char *text = NULL; */
+/* Cleanup handler for a local variable that must be passed to free(): CLEANUP(freep) char *text = nullptr; */
 void freep(void *p);

@@ -10,7 +10,7 @@
 
 int base64_decode_text(char **ret, const char *text)
 {
-        CLEANUP(freep) char *clean = NULL, *out = NULL;
+        CLEANUP(freep) char *clean = nullptr, *out = nullptr;
         size_t n = 0, pad = 0;
         int len;
 

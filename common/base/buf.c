@@ -39,7 +39,7 @@ char *buf_take(struct buf *b)
 
         buf_add(b, "", 0);
         if (b->failed)
-                return NULL;
+                return nullptr;
         p = b->p;
         *b = (struct buf){ .max = b->max };
         return p;
@@ -96,7 +96,7 @@ void buf_addv(struct buf *b, const char *fmt, va_list ap)
         int n;
 
         va_copy(ap_copy, ap);
-        n = vsnprintf(NULL, 0, fmt, ap);
+        n = vsnprintf(nullptr, 0, fmt, ap);
         if (n >= 0 && buf_reserve(b, (size_t)n)) {
                 /* Cannot truncate: the length was measured above. */
                 (void)vsnprintf(b->p + b->len, (size_t)n + 1, fmt, ap_copy);
@@ -136,7 +136,7 @@ static const struct utf8_form *utf8_form_of(unsigned char first)
         for (size_t i = 0; i < ARRAY_LEN(utf8_forms); i++)
                 if (first >= utf8_forms[i].first_min && first <= utf8_forms[i].first_max)
                         return &utf8_forms[i];
-        return NULL;
+        return nullptr;
 }
 
 size_t buf_utf8_len(const unsigned char *p, size_t remaining)

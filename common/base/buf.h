@@ -11,7 +11,7 @@
 #include "common/base/base.h"
 
 struct buf {
-        char *p; /* Owned content; NULL before the first append, NUL-terminated afterwards. */
+        char *p; /* Owned content; nullptr before the first append, NUL-terminated afterwards. */
         size_t len; /* Length in bytes, without the terminating NUL. */
         size_t cap;
         size_t max; /* Maximum length in bytes; 0 means unlimited. */
@@ -25,7 +25,7 @@ void buf_reset(struct buf *b); /* Empties the buffer and clears the error, but k
 bool buf_ok(const struct buf *b);
 const char *buf_str(const struct buf *b); /* Returns the content (borrowed), or "" if empty. */
 /* Returns the content and leaves the buffer empty. The caller must free the result. After an error, returns
- * NULL and the buffer keeps its content. */
+ * nullptr and the buffer keeps its content. */
 char *buf_take(struct buf *b);
 
 void buf_add(struct buf *b, const void *bytes, size_t len);

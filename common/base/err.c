@@ -113,7 +113,7 @@ const char *err_name(int code)
                 if (code_names[i].code == code)
                         return code_names[i].name;
         if (code < 0 && code > -2000)
-                /* The GNU strerror_r() never returns NULL, but may return a static string instead of the
+                /* The GNU strerror_r() never returns nullptr, but may return a static string instead of the
                  * buffer. */
                 return strerror_r(-code, text, sizeof(text));
         (void)snprintf(text, sizeof(text), "error %d", code);

@@ -36,11 +36,12 @@ struct err { /* Must be initialized, usually with { 0 }. */
 };
 
 /* err_set() replaces the message in @e. err_wrap() prefixes the existing message with "<formatted text>: ".
- * Both accept NULL for @e, and return @code, so a function can fail with: return err_set(e, -EINVAL, "...", ...); */
+ * Both accept nullptr for @e, and return @code, so a function can fail with: return err_set(e, -EINVAL,
+ * "...", ...); */
 int err_set(struct err *e, int code, const char *fmt, ...) PRINTF_LIKE(3, 4);
 int err_wrap(struct err *e, int code, const char *fmt, ...) PRINTF_LIKE(3, 4);
 char *err_message(struct err *e); /* Returns as much of the message as @e has. */
 
-/* Returns a short description of any error code; never NULL. The string is static, except for unknown codes:
- * their text is in a thread-local buffer that is valid until the next call. */
+/* Returns a short description of any error code; never nullptr. The string is static, except for unknown
+ * codes: their text is in a thread-local buffer that is valid until the next call. */
 const char *err_name(int code);

@@ -83,7 +83,7 @@ static int store_value(
 static int store_default(void *options, const struct flag_set *set, const struct flag_def *d, struct err *e)
 {
         static const char *const zero[] = { "", "false", "0" };
-        const char *text = set->env && d->env ? set->env(d->env) : NULL;
+        const char *text = set->env && d->env ? set->env(d->env) : nullptr;
         char origin[80];
 
         (void)snprintf(origin, sizeof(origin), "$%s", d->env ? d->env : d->name);
@@ -97,7 +97,7 @@ static const struct flag_def *find_flag(const struct flag_set *set, const char *
         for (size_t i = 0; i < set->n_defs; i++)
                 if (strlen(set->defs[i].name) == len && memcmp(set->defs[i].name, name, len) == 0)
                         return &set->defs[i];
-        return NULL;
+        return nullptr;
 }
 
 static void note_ignored(struct flags_result *result, const char *before, const char *arg, const char *after)
@@ -119,7 +119,7 @@ static bool is_help(const char *name, size_t len)
         return (len == 4 && memcmp(name, "help", 4) == 0) || (len == 1 && *name == 'h');
 }
 
-/* Returns the value of the flag @d, or NULL if it is missing. @rest is the text that follows the flag's
+/* Returns the value of the flag @d, or nullptr if it is missing. @rest is the text that follows the flag's
  * name. */
 static const char *take_value(struct flags_parser *parser, const struct flag_def *d, const char *rest)
 {
@@ -128,7 +128,7 @@ static const char *take_value(struct flags_parser *parser, const struct flag_def
         if (d->type == FLAG_TYPE_BOOL)
                 return "true";
         if (parser->next == parser->argc)
-                return NULL;
+                return nullptr;
         return parser->argv[parser->next++];
 }
 

@@ -5,8 +5,8 @@
  *
  *     struct options { int port; bool wan; const char *ns; };
  *     static const struct flag_def defs[] = {
- *         FLAG_INT("port", struct options, port, "7472", NULL, 0, 65535, "port for metrics"),
- *         FLAG_BOOL("ml-wan-config", struct options, wan, NULL, NULL, "use the wide-area timing"),
+ *         FLAG_INT("port", struct options, port, "7472", nullptr, 0, 65535, "port for metrics"),
+ *         FLAG_BOOL("ml-wan-config", struct options, wan, nullptr, nullptr, "use the wide-area timing"),
  *         FLAG_STRING("namespace", struct options, ns, "", "METALLB_NAMESPACE", "own namespace"),
  *         FLAG_IGNORED("host", false),
  *     };
@@ -31,8 +31,8 @@ struct flag_def {
          * MetalLB versions and modes. */
         bool ignored;
         size_t offset; /* Offset of the field (const char *, bool or int) in the options struct. */
-        const char *default_value; /* Default as text; NULL means "", false or 0. */
-        const char *env; /* Name of the environment variable, or NULL. */
+        const char *default_value; /* Default as text; nullptr means "", false or 0. */
+        const char *env; /* Name of the environment variable, or nullptr. */
         int min, max; /* Inclusive range of an int flag. */
         const char *help;
 };
@@ -48,14 +48,14 @@ struct flag_def {
 #define FLAG_INT(name, T, m, initial, env, min, max, help) \
         { (name), FLAG_TYPE_INT, false, FLAG_OFFSET_(T, m, int), (initial), (env), (min), (max), (help) }
 #define FLAG_IGNORED(name, is_bool) \
-        { (name), (is_bool) ? FLAG_TYPE_BOOL : FLAG_TYPE_STRING, true, 0, NULL, NULL, 0, 0, NULL }
+        { (name), (is_bool) ? FLAG_TYPE_BOOL : FLAG_TYPE_STRING, true, 0, nullptr, nullptr, 0, 0, nullptr }
 
 #define FLAGS_MAX 64 /* Maximum number of flags in one table. */
 
 struct flag_set {
         const struct flag_def *defs;
         size_t n_defs;
-        char *(*env)(const char *name); /* getenv, or a test double; NULL ignores the environment. */
+        char *(*env)(const char *name); /* getenv, or a test double; nullptr ignores the environment. */
 };
 
 struct flags_result {

@@ -84,7 +84,7 @@ static const char *skip_whitespace(const char *p, const char *end)
 /* Parses the document at *@p and advances *@p past the document and any trailing whitespace. */
 static int parse_document(cJSON **ret, const char **p, const char *end)
 {
-        const char *next = NULL;
+        const char *next = nullptr;
         cJSON *tree;
 
         tree = cJSON_ParseWithLengthOpts(*p, (size_t)(end - *p), &next, false);
@@ -98,8 +98,8 @@ static int parse_document(cJSON **ret, const char **p, const char *end)
 /* Parses at most @max concatenated documents into an array. */
 static int parse_documents(cJSON **ret, const char *bytes, size_t len, size_t max)
 {
-        CLEANUP(json_deletep) cJSON *all = NULL;
-        CLEANUP(freep) char *copy = NULL;
+        CLEANUP(json_deletep) cJSON *all = nullptr;
+        CLEANUP(freep) char *copy = nullptr;
         struct json_scanner s = { 0 };
         const char *end;
         int r = prescan(&s, bytes, len);
@@ -120,7 +120,7 @@ static int parse_documents(cJSON **ret, const char *bytes, size_t len, size_t ma
                 r = parse_document(&document, &bytes, end);
                 if (r < 0)
                         return r;
-                (void)cJSON_AddItemToArray(all, document); /* Fails only if an argument is NULL. */
+                (void)cJSON_AddItemToArray(all, document); /* Fails only if an argument is nullptr. */
         }
         *ret = TAKE(all);
         return 0;
@@ -150,7 +150,7 @@ int json_parse_all(cJSON **ret, const char *bytes, size_t len)
 
 int json_parse(cJSON **ret, const char *bytes, size_t len)
 {
-        CLEANUP(json_deletep) cJSON *all = NULL;
+        CLEANUP(json_deletep) cJSON *all = nullptr;
         int r = parse_documents(&all, bytes, len, 1);
 
         if (r == 0)
@@ -158,12 +158,12 @@ int json_parse(cJSON **ret, const char *bytes, size_t len)
         return r;
 }
 
-/* Returns member @key of @obj, or NULL if the member is absent or null. */
+/* Returns member @key of @obj, or nullptr if the member is absent or null. */
 static const cJSON *get_member(const cJSON *obj, const char *key)
 {
         const cJSON *item = cJSON_GetObjectItemCaseSensitive(obj, key);
 
-        return cJSON_IsNull(item) ? NULL : item;
+        return cJSON_IsNull(item) ? nullptr : item;
 }
 
 int json_str(const cJSON *obj, const char *key, const char **ret)
@@ -248,12 +248,12 @@ static const cJSON *get_member_n(const cJSON *obj, const char *key, size_t len)
         const cJSON *item;
 
         if (!cJSON_IsObject(obj))
-                return NULL;
+                return nullptr;
         cJSON_ArrayForEach (item, obj) {
                 if (strncmp(item->string, key, len) == 0 && item->string[len] == '\0')
-                        return cJSON_IsNull(item) ? NULL : item;
+                        return cJSON_IsNull(item) ? nullptr : item;
         }
-        return NULL;
+        return nullptr;
 }
 
 const cJSON *json_at(const cJSON *obj, const char *path)

@@ -26,7 +26,7 @@ int json_parse_all(cJSON **ret, const char *bytes, size_t len) MUST_CHECK;
 static inline UNUSED void json_deletep(cJSON **p)
 {
         cJSON_Delete(*p);
-        *p = NULL;
+        *p = nullptr;
 }
 
 /* Returns the index of the first NUL, quote, backslash, brace or bracket at or after @i, or @len if there is
@@ -47,7 +47,7 @@ static inline UNUSED size_t json_next_delimiter(const char *p, size_t i, size_t 
 }
 
 /* The typed accessors read member @key of @obj. They return 0, -ENOENT if the member is absent or null or if
- * @obj is NULL, -EPROTOTYPE if the member has another type, or -ERANGE if json_int() finds a fraction or a
+ * @obj is nullptr, -EPROTOTYPE if the member has another type, or -ERANGE if json_int() finds a fraction or a
  * value beyond +/-(2^53 - 1). On failure *ret is unchanged, so the caller can preset a default. */
 int json_str(const cJSON *obj, const char *key, const char **ret);
 int json_bool(const cJSON *obj, const char *key, bool *ret);
@@ -57,8 +57,8 @@ int json_int(const cJSON *obj, const char *key, int64_t *ret);
 int64_t json_int_clamped(const cJSON *obj, const char *key, int64_t fallback);
 int json_obj(const cJSON *obj, const char *key, const cJSON **ret);
 int json_arr(const cJSON *obj, const char *key, const cJSON **ret);
-/* Looks up a dotted path of object members, such as "spec.loadBalancerIP". Returns NULL if any component is
- * missing. */
+/* Looks up a dotted path of object members, such as "spec.loadBalancerIP". Returns nullptr if any component
+ * is missing. */
 const cJSON *json_at(const cJSON *obj, const char *path);
 /* Returns the string at a dotted path, or @fallback if there is no string. */
 const char *json_str_at(const cJSON *obj, const char *path, const char *fallback);

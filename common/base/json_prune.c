@@ -34,35 +34,36 @@ static bool count_member(struct json_prune_level *parent, const struct json_mask
         return true;
 }
 
-/* Returns the mask of the next value in @parent, or NULL if that value is dropped. */
+/* Returns the mask of the next value in @parent, or nullptr if that value is dropped. */
 static const struct json_mask *next_mask(const struct json_pruner *p, struct json_prune_level *parent)
 {
         const struct json_mask *mask = parent->mask;
 
         if (parent->is_array)
-                return parent->n_kept < or_default(mask->max_items, DEFAULT_ITEMS) ? mask : NULL;
+                return parent->n_kept < or_default(mask->max_items, DEFAULT_ITEMS) ? mask : nullptr;
         if (p->key_len > sizeof(p->key))
-                return NULL;
+                return nullptr;
         for (const struct json_mask *m = mask->members; m && m->key; m++)
                 if (key_matches(p, m->key))
-                        return count_member(parent, m) ? m : NULL;
-        return NULL;
+                        return count_member(parent, m) ? m : nullptr;
+        return nullptr;
 }
 
-/* Returns the mask of the value that starts, after writing what precedes it. Returns NULL if it is dropped. */
+/* Returns the mask of the value that starts, after writing what precedes it. Returns nullptr if it is
+ * dropped. */
 static const struct json_mask *begin_value(struct json_pruner *p)
 {
         struct json_prune_level *parent;
         const struct json_mask *mask;
 
         if (p->dropped_depth > 0)
-                return NULL;
+                return nullptr;
         if (p->depth == 0)
                 return p->root;
         parent = &p->open[p->depth - 1];
         mask = next_mask(p, parent);
         if (!mask)
-                return NULL;
+                return nullptr;
         if (parent->n_kept++ > 0)
                 buf_addc(p->out, ',');
         if (parent->is_array)
@@ -75,7 +76,7 @@ static const struct json_mask *begin_value(struct json_pruner *p)
 
 static void open_level(struct json_pruner *p, char bracket)
 {
-        const struct json_mask *mask = p->depth < JSON_PRUNE_DEPTH_MAX ? begin_value(p) : NULL;
+        const struct json_mask *mask = p->depth < JSON_PRUNE_DEPTH_MAX ? begin_value(p) : nullptr;
 
         if (!mask) {
                 p->dropped_depth++;

@@ -9,8 +9,8 @@
         320 /* A member with a longer name is dropped. A label's key has up to 317 bytes. */
 
 struct json_mask { /* What to keep of one value. */
-        const char *key; /* The member's name. A final "*" matches any rest. NULL ends a list of masks. */
-        /* Of an object, or of each object in an array: the members to keep. NULL keeps none. */
+        const char *key; /* The member's name. A final "*" matches any rest. nullptr ends a list of masks. */
+        /* Of an object, or of each object in an array: the members to keep. nullptr keeps none. */
         const struct json_mask *members;
         unsigned max_members; /* Further members that match a "*" are dropped; 0 means 32. */
         unsigned max_items; /* Of an array. Further items are dropped; 0 means 4. */
@@ -32,7 +32,7 @@ struct json_pruner { /* Set @root and @out, and zero the rest. */
         unsigned depth;
         uint64_t dropped_depth; /* The number of open arrays and objects that are dropped. */
         enum json_prune_token token; /* The token being read. */
-        const struct json_mask *kept; /* The mask of that string or literal; NULL if it is dropped. */
+        const struct json_mask *kept; /* The mask of that string or literal; nullptr if it is dropped. */
         size_t token_len;
         bool is_escaped, expects_key;
         char key[JSON_PRUNE_KEY_MAX];

@@ -26,7 +26,7 @@ static void set_balance(struct tree_node *n, int balance)
         n->parent_balance = (n->parent_balance & ~BALANCE_BITS) | (uintptr_t)(balance + 1);
 }
 
-/* Puts @replacement (which may be NULL) in the position of @old under @parent. */
+/* Puts @replacement (which may be nullptr) in the position of @old under @parent. */
 static void replace_child(
         struct tree *t, struct tree_node *parent, const struct tree_node *old, struct tree_node *replacement)
 {
@@ -86,7 +86,7 @@ void tree_link(struct tree *t, struct tree_node *node, struct tree_node *parent,
         bool shrunk;
 
         assert(parent ? !parent->child[dir] : !t->root);
-        node->child[0] = node->child[1] = NULL;
+        node->child[0] = node->child[1] = nullptr;
         node->parent_balance = (uintptr_t)p;
         set_balance(node, 0);
         if (!p)
@@ -110,7 +110,7 @@ void tree_link(struct tree *t, struct tree_node *node, struct tree_node *parent,
 
 struct tree_node *tree_insert(struct tree *t, struct tree_node *node, tree_cmp cmp)
 {
-        struct tree_node *p = NULL;
+        struct tree_node *p = nullptr;
         int dir = 0;
 
         for (struct tree_node *n = t->root; n; n = n->child[dir]) {
@@ -122,7 +122,7 @@ struct tree_node *tree_insert(struct tree *t, struct tree_node *node, tree_cmp c
                 dir = c > 0;
         }
         tree_link(t, node, p, dir);
-        return NULL;
+        return nullptr;
 }
 
 /* Restores the balance from @p up to the root after the subtree on side @dir of @p has lost one level. */
@@ -191,12 +191,12 @@ struct tree_node *tree_find(const struct tree *t, const void *key, tree_key_cmp 
                         return n;
                 n = n->child[c > 0];
         }
-        return NULL;
+        return nullptr;
 }
 
 struct tree_node *tree_at_least(const struct tree *t, const void *key, tree_key_cmp cmp)
 {
-        struct tree_node *best = NULL;
+        struct tree_node *best = nullptr;
 
         for (struct tree_node *n = t->root; n;) {
                 int c = cmp(key, n);
@@ -210,7 +210,7 @@ struct tree_node *tree_at_least(const struct tree *t, const void *key, tree_key_
 
 struct tree_node *tree_at_most(const struct tree *t, const void *key, tree_key_cmp cmp)
 {
-        struct tree_node *best = NULL;
+        struct tree_node *best = nullptr;
 
         for (struct tree_node *n = t->root; n;) {
                 int c = cmp(key, n);
@@ -266,15 +266,15 @@ struct tree_node *tree_pop_any(struct tree *t)
         struct tree_node *n = t->root, *p;
 
         if (!n)
-                return NULL;
+                return nullptr;
         while (n->child[0] || n->child[1])
                 n = n->child[0] ? n->child[0] : n->child[1];
         /* Unlink this leaf without rebalancing. The balance factors are invalid from now on. */
         p = parent_of(n);
         if (p)
-                p->child[p->child[1] == n] = NULL;
+                p->child[p->child[1] == n] = nullptr;
         else
-                t->root = NULL;
+                t->root = nullptr;
         t->n--;
         return n;
 }

@@ -89,7 +89,7 @@ enum yaml_scalar_kind { TYPE_STR, TYPE_NULL, TYPE_TRUE, TYPE_FALSE, TYPE_INT, TY
  * number that is too large for a double stays a string. Returns a TYPE_* value. */
 static int resolve_number(const char *text, double *ret)
 {
-        CLEANUP(freep) char *plain = NULL;
+        CLEANUP(freep) char *plain = nullptr;
         size_t n = 0;
         int type;
 
@@ -273,7 +273,7 @@ static int read_sequence(struct yaml_reader *r, const yaml_event_t *start, unsig
                 return err;
         for (;;) {
                 CLEANUP(event_fini) yaml_event_t ev = { 0 };
-                cJSON *item = NULL;
+                cJSON *item = nullptr;
 
                 err = next_event(r, &ev);
                 if (err < 0)
@@ -283,7 +283,7 @@ static int read_sequence(struct yaml_reader *r, const yaml_event_t *start, unsig
                 err = read_node(r, &ev, depth, &item);
                 if (err < 0)
                         return err;
-                /* Cannot fail: the arguments are non-NULL and distinct. */
+                /* Cannot fail: the arguments are non-null and distinct. */
                 (void)cJSON_AddItemToArray(list, item);
         }
         *ret = TAKE(list);
@@ -299,7 +299,7 @@ static int compare_strings(const void *a, const void *b)
 
 static int check_duplicate_keys(struct yaml_reader *r, const yaml_event_t *at, const cJSON *map)
 {
-        CLEANUP(freep) const char **keys = NULL;
+        CLEANUP(freep) const char **keys = nullptr;
         const cJSON *item;
         size_t n = 0;
 
@@ -333,7 +333,7 @@ static int check_key(struct yaml_reader *r, const yaml_event_t *ev)
 static int read_member(struct yaml_reader *r, const yaml_event_t *key, unsigned depth, cJSON *map)
 {
         CLEANUP(event_fini) yaml_event_t ev = { 0 };
-        cJSON *item = NULL;
+        cJSON *item = nullptr;
         int err = check_key(r, key);
 
         if (err < 0)
@@ -376,8 +376,8 @@ static int read_mapping(struct yaml_reader *r, const yaml_event_t *start, unsign
 /* Reads the node that starts with @ev. @depth is the number of collections that enclose the node. */
 static int read_node(struct yaml_reader *r, const yaml_event_t *ev, unsigned depth, cJSON **ret)
 {
-        CLEANUP(json_deletep) cJSON *node = NULL;
-        const yaml_char_t *anchor = NULL;
+        CLEANUP(json_deletep) cJSON *node = nullptr;
+        const yaml_char_t *anchor = nullptr;
         bool is_list = ev->type == YAML_SEQUENCE_START_EVENT;
         int err;
 
@@ -406,7 +406,7 @@ static int read_documents(struct yaml_reader *r, cJSON *docs)
 {
         for (;;) {
                 CLEANUP(event_fini) yaml_event_t ev = { 0 };
-                cJSON *node = NULL;
+                cJSON *node = nullptr;
                 int err = next_event(r, &ev);
 
                 if (err < 0 || ev.type == YAML_STREAM_END_EVENT)
@@ -423,15 +423,15 @@ static int read_documents(struct yaml_reader *r, cJSON *docs)
                 if (cJSON_IsNull(node))
                         cJSON_Delete(node);
                 else
-                        /* Cannot fail: the arguments are non-NULL and distinct. */
+                        /* Cannot fail: the arguments are non-null and distinct. */
                         (void)cJSON_AddItemToArray(docs, node);
         }
 }
 
 int yaml_parse_large(cJSON **ret, const char *bytes, size_t len, size_t max, struct err *e)
 {
-        CLEANUP(json_deletep) cJSON *docs = NULL;
-        CLEANUP(freep) struct yaml_reader *r = NULL;
+        CLEANUP(json_deletep) cJSON *docs = nullptr;
+        CLEANUP(freep) struct yaml_reader *r = nullptr;
         int err;
 
         if (len > max)
@@ -459,7 +459,7 @@ int yaml_parse_all(cJSON **ret, const char *bytes, size_t len, struct err *e)
 
 int yaml_parse(cJSON **ret, const char *bytes, size_t len, struct err *e)
 {
-        CLEANUP(json_deletep) cJSON *docs = NULL;
+        CLEANUP(json_deletep) cJSON *docs = nullptr;
         int err = yaml_parse_all(&docs, bytes, len, e);
 
         if (err < 0)

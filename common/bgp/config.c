@@ -37,14 +37,15 @@ const struct bgpconf_entry *bgpconf_find(const struct bgpconf *conf, enum bgpcon
 {
         const struct bgpconf_entry key = { .latest = &(struct object){ .name = name } };
 
-        return conf ? bsearch(&key, conf->lists[kind].v, conf->lists[kind].n, sizeof(key), by_name) : NULL;
+        return conf ? bsearch(&key, conf->lists[kind].v, conf->lists[kind].n, sizeof(key), by_name) : nullptr;
 }
 
 /* ---- precedence ---- */
 
 struct bgpconf_candidate {
         struct bgpconf_entry *entry;
-        const struct bgpconf_entry *last_good; /* The object's previous entry if that can be kept, or NULL. */
+        /* The object's previous entry if that can be kept, or nullptr. */
+        const struct bgpconf_entry *last_good;
         bool is_unchanged; /* The previous configuration had the same spec in effect, without a conflict. */
 };
 
@@ -61,7 +62,7 @@ static struct bgpconf_candidate candidate_of(
         if (!was_active)
                 return (struct bgpconf_candidate){ .entry = entry };
         return (struct bgpconf_candidate){ .entry = entry,
-                .last_good = previous->peer.is_secret_unread ? NULL : previous,
+                .last_good = previous->peer.is_secret_unread ? nullptr : previous,
                 .is_unchanged = previous->state != BGPCONF_INVALID &&
                         is_same_version(previous->active, entry->latest) };
 }
@@ -74,8 +75,8 @@ bool bgpconf_is_in_effect(const struct bgpconf_entry *entry)
 /* A creation time has whole seconds. Within one second, the resourceVersion shows which object was written first. */
 static int compare_age(const struct object *a, const struct object *b)
 {
-        const unsigned long long x = strtoull(a->resource_version, NULL, 10),
-                                 y = strtoull(b->resource_version, NULL, 10);
+        const unsigned long long x = strtoull(a->resource_version, nullptr, 10),
+                                 y = strtoull(b->resource_version, nullptr, 10);
         const bool version_decides = a->created_s == b->created_s && x != y;
 
         if (version_decides)
@@ -96,7 +97,7 @@ static int by_precedence(const void *a, const void *b)
 
 static void *copy_array(struct arena *a, const void *from, size_t n, size_t size)
 {
-        return n > 0 ? memcpy(arena_calloc(a, n, size), from, n * size) : NULL;
+        return n > 0 ? memcpy(arena_calloc(a, n, size), from, n * size) : nullptr;
 }
 
 /* Each peer gets a copy, because an object can have only so many references. */
@@ -169,8 +170,8 @@ static uint64_t end_of_delay(const struct bgpconf *conf, const struct bgpconf_in
         CLEANUP(arena_freep) struct arena *scratch = arena_new(256);
         const bool is_active_peer = kind == BGPCONF_PEERS && deleted->active;
         const bool awaits_successor = is_active_peer &&
-                bgpconf_awaits_successor(
-                        &(struct bgpconf_resolver){ in, conf, NULL, scratch }, bgppeer_of(deleted->active));
+                bgpconf_awaits_successor(&(struct bgpconf_resolver){ in, conf, nullptr, scratch },
+                        bgppeer_of(deleted->active));
         const uint64_t latest_ms = in->now_ms + BGPCONF_DELETION_DELAY_MS;
 
         if (awaits_successor)
@@ -348,10 +349,10 @@ void bgpconf_ref(const struct bgpconf *conf)
 struct bgpconf *bgpconf_unref(const struct bgpconf *conf)
 {
         if (!conf)
-                return NULL;
+                return nullptr;
         --*conf->n_refs;
         if (*conf->n_refs > 0)
-                return NULL;
+                return nullptr;
         for (size_t i = 0; i < conf->n_pools; i++)
                 release(conf->pools[i]);
         for (enum bgpconf_kind kind = 0; kind < BGPCONF_N_KINDS; kind++)
@@ -362,5 +363,5 @@ struct bgpconf *bgpconf_unref(const struct bgpconf *conf)
                         release(entry->active);
                 }
         (void)arena_free(conf->arena);
-        return NULL;
+        return nullptr;
 }

@@ -42,9 +42,9 @@ struct bgpconf_input {
         struct bgpconf_objects lists[BGPCONF_N_KINDS];
         /* The Nodes and pools. If there is a local node, advertisements that conflict only elsewhere are valid. */
         const struct inventory_tables *inventory;
-        /* Finds the Secret peer->secret. Returns 0, ERR_MISSING, ERR_DENIED, or -EAGAIN if it has not been read yet.
-         * It may return 0 and leave *@ret NULL if the password is not needed, as for a peer of another node. Without
-         * this function, every Secret counts as valid. */
+        /* Finds the Secret peer->secret. Returns 0, ERR_MISSING, ERR_DENIED, or -EAGAIN if it has not been
+         * read yet. It may return 0 and leave *@ret nullptr if the password is not needed, as for a peer of
+         * another node. Without this function, every Secret counts as valid. */
         int (*find_secret)(void *ctx, const struct bgppeer *peer, const struct bgppeer_secret **ret);
         void *ctx;
         /* Keeps the deleted peers and advertisements of the previous configuration for BGPCONF_DELETION_DELAY_MS. */
@@ -63,18 +63,20 @@ enum bgpconf_state { /* From the least to the most serious. */
 struct bgpconf_entry { /* One object of the input. */
         const struct object *latest; /* The version in the input, which state and error describe. */
         enum bgpconf_state state;
-        /* NULL if valid or pending. Printable ASCII that does not name the object itself. */
+        /* nullptr if valid or pending. Printable ASCII that does not name the object itself. */
         const char *error;
-        const char *warning; /* A problem that leaves the object in effect, or NULL. */
+        const char *warning; /* A problem that leaves the object in effect, or nullptr. */
         /* 0, or the time until which a deleted object stays as it was. It loses every conflict meanwhile. */
         uint64_t deleted_until_ms;
 
-        /* The version in effect: `latest`, or the last good version, or NULL. The fields below belong to it. */
+        /* The version in effect: `latest`, or the last good version, or nullptr. The fields below belong to
+         * it. */
         const struct object *active;
         struct {
                 /* From the BGPPeer or its Secret; "" if there is none or it was not read. */
                 const char *password;
-                /* NULL without BFD, or if the profiles are unknown. Of the metadata, it has only the name. */
+                /* nullptr without BFD, or if the profiles are unknown. Of the metadata, it has only the
+                 * name. */
                 const struct bfdprofile *bfd;
                 bool is_secret_unread; /* Such a version is never kept as the last good one. */
         } peer;
@@ -112,14 +114,15 @@ struct bgpconf {
         size_t *n_refs; /* Outside the struct, so that a reader can hold a reference. */
 };
 
-/* @previous may be NULL. */
+/* @previous may be nullptr. */
 struct bgpconf *bgpconf_new(const struct bgpconf_input *in, const struct bgpconf *previous);
 void bgpconf_ref(const struct bgpconf *conf);
-/* Frees @conf with its last reference; bgpconf_new() returns the first. Accepts NULL. Always returns NULL. */
+/* Frees @conf with its last reference; bgpconf_new() returns the first. Accepts nullptr. Always returns
+ * nullptr. */
 struct bgpconf *bgpconf_unref(const struct bgpconf *conf);
 DEFINE_CLEANUP(struct bgpconf, bgpconf_unref);
 
-/* Returns NULL if there is no such object, or if @conf is NULL. */
+/* Returns nullptr if there is no such object, or if @conf is nullptr. */
 const struct bgpconf_entry *bgpconf_find(
         const struct bgpconf *conf, enum bgpconf_kind kind, const char *name);
 /* @pool must be the name of one of conf->pools. */

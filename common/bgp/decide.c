@@ -239,7 +239,7 @@ static enum bgpconf_reason collect_routes(const struct bgpconf_node *node, const
                 return BGPCONF_ANNOUNCED;
         if (c.n > 0)
                 return find_conflict(routes, c.n, claim->pool) ? BGPCONF_CONFLICTING_ADVS : BGPCONF_ANNOUNCED;
-        if (bgpconf_missed_adv(node, claim, NULL, 0))
+        if (bgpconf_missed_adv(node, claim, nullptr, 0))
                 return BGPCONF_INVALID_ADV;
         return c.is_node_selected ? BGPCONF_SERVICE_NOT_SELECTED : BGPCONF_NODE_NOT_SELECTED;
 }
@@ -294,11 +294,11 @@ const struct bgpconf_entry *bgpconf_missed_adv(const struct bgpconf_node *node,
         const struct bgpconf_claim *claim, const struct bgpconf_route *routes, size_t n)
 {
         if (!claim->pool)
-                return NULL;
+                return nullptr;
         if (check_eligibility(node, claim) != BGPCONF_ANNOUNCED)
-                return NULL;
+                return nullptr;
         for (size_t i = 0; i < node->offers.invalid.n; i++)
                 if (is_missed(&node->offers.invalid.v[i], claim, routes, n))
                         return node->offers.invalid.v[i].adv;
-        return NULL;
+        return nullptr;
 }

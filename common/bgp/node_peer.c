@@ -46,7 +46,7 @@ static void report_unusable(
 static uint64_t take_number(const char **p)
 {
         const size_t n = strspn(*p, "0123456789");
-        const uint64_t value = n > 0 ? strtoull(*p, NULL, 10) : UINT64_MAX;
+        const uint64_t value = n > 0 ? strtoull(*p, nullptr, 10) : UINT64_MAX;
 
         *p += n;
         return value;
@@ -111,7 +111,7 @@ static void read_address(
 const struct bgpconf_entry *bgpconf_peer_on_node(const struct bgpconf *conf, const struct bgpconf_entry *peer,
         const struct inventory_node *node, const struct bgpconf_gateways *gateways)
 {
-        const char *error = NULL;
+        const char *error = nullptr;
         const struct bgpconf_node_reader r = { node, conf->arena, &error };
         struct bgpconf_peer_copy *copy;
 

@@ -16,8 +16,8 @@ struct bgpconf_gateways {
         struct bgpconf_gateway v4, v6;
 };
 
-/* Returns @peer if it takes nothing from the node, and otherwise a copy that lives as long as @conf. If the node lacks
- * a value, the copy is not active and has an error. Only a speaker knows its @gateways; with NULL, such an address
- * stays absent. */
+/* Returns @peer if it takes nothing from the node, and otherwise a copy that lives as long as @conf. If the
+ * node lacks a value, the copy is not active and has an error. Only a speaker knows its @gateways; with
+ * nullptr, such an address stays absent. */
 const struct bgpconf_entry *bgpconf_peer_on_node(const struct bgpconf *conf, const struct bgpconf_entry *peer,
         const struct inventory_node *node, const struct bgpconf_gateways *gateways);

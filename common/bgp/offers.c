@@ -65,7 +65,7 @@ void bgpconf_offers_fini(struct bgpconf_offers *offers)
         free(offers->held);
         free(offers->current.v);
         free(offers->invalid.v);
-        *offers = (struct bgpconf_offers){ .conf = NULL };
+        *offers = (struct bgpconf_offers){ .conf = nullptr };
 }
 
 /* ---- the offers of one pool ---- */
@@ -81,7 +81,7 @@ static struct bgpconf_offer_list kept_for(const struct bgpconf_offers *offers, c
 {
         const struct bgpconf_held_pool key = { .name = pool->name };
         const struct bgpconf_held_pool *held =
-                offers->held ? bsearch(&key, offers->held, offers->n_held, sizeof(key), by_name) : NULL;
+                offers->held ? bsearch(&key, offers->held, offers->n_held, sizeof(key), by_name) : nullptr;
 
         return held ? held->kept : key.kept;
 }
@@ -131,7 +131,7 @@ void bgpconf_offers_each(const struct bgpconf_offers *offers, const struct objec
 {
         const struct bgpconf_offer_list kept = kept_for(offers, pool), *current = &offers->current;
         const struct bgpconf_pool_advs *advs =
-                current->n > 0 ? bgpconf_advs_of(offers->conf, pool->name) : NULL;
+                current->n > 0 ? bgpconf_advs_of(offers->conf, pool->name) : nullptr;
         uint64_t closed = withheld_peers(offers, pool);
 
         for (size_t i = 0; i < kept.n; i++) {
@@ -166,7 +166,8 @@ static bool is_affected(const struct bgpconf_offers *offers, const struct object
         return false;
 }
 
-/* Returns the newest version of @pool that @conf has, or else the pool that it is about to replace, or NULL. */
+/* Returns the newest version of @pool that @conf has, or else the pool that it is about to replace, or
+ * nullptr. */
 static const struct object *find_pool(const struct bgpconf *conf, const struct object *pool)
 {
         for (size_t i = 0; i < conf->n_pools; i++)
@@ -175,7 +176,7 @@ static const struct object *find_pool(const struct bgpconf *conf, const struct o
         for (size_t i = 0; i < conf->n_pools; i++)
                 if (pool_same_ranges(pool_of(conf->pools[i]), pool_of(pool)))
                         return conf->pools[i];
-        return NULL;
+        return nullptr;
 }
 
 /* Returns the peers that have the name or the router of @old. */

@@ -15,7 +15,7 @@ struct bgpconf_peers { /* The peers that a node connects to. In a set of peers, 
 struct bgpconf_offer { /* One advertisement on one node. */
         const struct bgpconf_entry *adv;
         uint64_t peers;
-        const char *taint; /* A taint of the node that the advertisement avoids, or NULL. */
+        const char *taint; /* A taint of the node that the advertisement avoids, or nullptr. */
 
         /* The configuration in which the offer was made, which owns `adv`, and the peers that got the offer then. */
         const struct bgpconf *origin;

@@ -8,7 +8,7 @@
 
 /* ---- communities ---- */
 
-/* Returns the Community in effect that defines @alias, or NULL. */
+/* Returns the Community in effect that defines @alias, or nullptr. */
 static const struct community *find_definition(const struct bgpconf *conf, const char *alias)
 {
         const struct bgpconf_entries *list = &conf->lists[BGPCONF_COMMUNITIES];
@@ -20,7 +20,7 @@ static const struct community *find_definition(const struct bgpconf *conf, const
                 if (defines_it)
                         return c;
         }
-        return NULL;
+        return nullptr;
 }
 
 void bgpconf_resolve_community(const struct bgpconf_resolver *r)
@@ -162,7 +162,7 @@ static const struct pool *find_conflicting_pool(
                 if (bgpadv_selects_pool(other, &pools->v[i]->meta))
                         return pools->v[i];
         }
-        return NULL;
+        return nullptr;
 }
 
 static struct bgpconf_selection select_relevant_nodes(
@@ -194,14 +194,14 @@ static void check_local_pref(
         const struct bgpconf_resolver *r, const struct bgpadv *adv, const struct bgpconf_pools *pools)
 {
         const struct bgpconf_entries *list = &r->conf->lists[BGPCONF_ADVS];
-        struct bgpconf_selection nodes = { .v = NULL }; /* Selected on first use, which is rare. */
+        struct bgpconf_selection nodes = { .v = nullptr }; /* Selected on first use, which is rare. */
 
         for (size_t i = 0; i < list->n; i++) {
-                const struct bgpadv *other = list->v[i].error ? NULL : bgpadv_of(list->v[i].active);
+                const struct bgpadv *other = list->v[i].error ? nullptr : bgpadv_of(list->v[i].active);
                 const bool share_all_services =
                         other && other->service_selectors.n == 0 && adv->service_selectors.n == 0;
                 const struct pool *pool =
-                        share_all_services ? find_conflicting_pool(adv, pools, other) : NULL;
+                        share_all_services ? find_conflicting_pool(adv, pools, other) : nullptr;
 
                 if (!pool)
                         continue;

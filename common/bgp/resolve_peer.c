@@ -19,7 +19,7 @@ void bgpconf_resolve_profile(const struct bgpconf_resolver *r)
 
 static void resolve_secret(const struct bgpconf_resolver *r, const struct bgppeer *p)
 {
-        const struct bgppeer_secret *secret = NULL;
+        const struct bgppeer_secret *secret = nullptr;
         const int code = r->in->find_secret ? r->in->find_secret(r->in->ctx, p, &secret) : 0;
 
         if (code == -EAGAIN)
@@ -73,13 +73,14 @@ static const struct bgpconf_entry *find_twin(
 {
         const struct bgpconf_entries *list = &r->conf->lists[BGPCONF_PEERS];
         struct bgpconf_selection nodes = {
-                .v = NULL
+                .v = nullptr
         }; /* Few peers have the same addresses, so this is rarely needed. */
 
         for (size_t i = 0; i < list->n; i++) {
                 const struct bgpconf_entry *entry = &list->v[i];
                 const struct bgppeer *other = bgppeer_of(entry->active ? entry->active : entry->latest);
-                const bool may_be_twin = is_active == (entry->active != NULL) && has_same_addresses(p, other);
+                const bool may_be_twin =
+                        is_active == (entry->active != nullptr) && has_same_addresses(p, other);
 
                 if (!may_be_twin)
                         continue;
@@ -88,7 +89,7 @@ static const struct bgpconf_entry *find_twin(
                 if (bgpconf_shares_node(&nodes, &other->node_selectors))
                         return entry;
         }
-        return NULL;
+        return nullptr;
 }
 
 bool bgpconf_awaits_successor(const struct bgpconf_resolver *r, const struct bgppeer *deleted)
@@ -102,8 +103,9 @@ static struct bgp_share_key share_key_of(const struct bgppeer *p, const char *pa
                 p->dual_stack, p->bfd_profile[0] != '\0', password, strlen(password) };
 }
 
-/* Returns the condition and the fix for the warning about @p and its twin @other, or NULL if they share a session.
- * Only the speakers of a peer read its Secret. Elsewhere, two passwords are known to be equal only in one Secret. */
+/* Returns the condition and the fix for the warning about @p and its twin @other, or nullptr if they share a
+ * session. Only the speakers of a peer read its Secret. Elsewhere, two passwords are known to be equal only
+ * in one Secret. */
 static const char *describe_mismatch(
         const struct bgpconf_entry *entry, const struct bgppeer *p, const struct bgpconf_entry *other)
 {
@@ -115,13 +117,13 @@ static const char *describe_mismatch(
 
         if (!bgp_share_keys_equal(&own, &others))
                 return "; remove one, use the same settings and password or Secret";
-        return passwords_may_differ ? " if the passwords differ; use one Secret for both" : NULL;
+        return passwords_may_differ ? " if the passwords differ; use one Secret for both" : nullptr;
 }
 
 static void warn_about_duplicate(const struct bgpconf_resolver *r, const struct bgppeer *p)
 {
         const struct bgpconf_entry *other = find_twin(r, p, true);
-        const char *mismatch = other ? describe_mismatch(r->entry, p, other) : NULL;
+        const char *mismatch = other ? describe_mismatch(r->entry, p, other) : nullptr;
 
         if (mismatch)
                 object_set_error(&r->entry->warning, r->conf->arena,

@@ -17,7 +17,7 @@ void bgpconf_fail(const struct bgpconf_resolver *r, enum bgpconf_state state, co
         (void)vsnprintf(e.text, sizeof(e.text), fmt, ap);
         va_end(ap);
         r->entry->state = state;
-        r->entry->error = NULL;
+        r->entry->error = nullptr;
         object_set_error(&r->entry->error, r->conf->arena, "%s", e.text);
 }
 

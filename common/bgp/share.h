@@ -8,7 +8,7 @@ struct bgp_share_key { /* All that decides whether a session comes up, and what 
         uint32_t my_asn, local_asn, peer_asn;
         unsigned dynamic_asn;
         bool multihop, dual_stack, has_bfd;
-        const void *password; /* Not NULL. */
+        const void *password; /* Not nullptr. */
         size_t password_len;
 };
 

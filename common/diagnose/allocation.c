@@ -94,24 +94,25 @@ static const char *fix_rejections(struct model *m, const struct ipam_rejection_l
         return ipam_rejection_fix(l);
 }
 
-/* Describes the cool-down that leaves the pool of the planned IP without a free one, or returns NULL. */
+/* Describes the cool-down that leaves the pool of the planned IP without a free one, or returns nullptr. */
 static const char *describe_cool_down(struct diagnose_context *ctx)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
         const char *pool = ctx->result->service->planned_pool, *text;
         struct request q;
 
-        request_init(&q, a, ctx->service, NULL);
+        request_init(&q, a, ctx->service, nullptr);
         text = cool_down_describe_shortage(ctx->model, pool, &q);
-        return text ? bounded_printf(ctx->model->arena, "pool \"%s\": %s", pool, text) : NULL;
+        return text ? bounded_printf(ctx->model->arena, "pool \"%s\": %s", pool, text) : nullptr;
 }
 
-/* Returns what the controller reports on the Service and its pool if that differs from the model's result, or NULL. */
+/* Returns what the controller reports on the Service and its pool if that differs from the model's result, or
+ * nullptr. */
 static const char *describe_controller_reason(struct diagnose_context *ctx)
 {
         const char *reason = controller_reason_find(ctx->model, ctx->result->service);
         const bool is_named = reason && condition_ips_names_cool_down(reason);
-        const char *cool_down = is_named ? NULL : describe_cool_down(ctx);
+        const char *cool_down = is_named ? nullptr : describe_cool_down(ctx);
         const bool waits_for_cool_down = is_named || cool_down;
 
         if (waits_for_cool_down)
@@ -155,7 +156,7 @@ const char *allocation_describe_pending(struct diagnose_context *ctx)
 }
 
 /* Describes a Service whose IP differs from what the allocator would assign now, because its request or a
- * pool has changed and the controller has not assigned it yet. Returns NULL otherwise. */
+ * pool has changed and the controller has not assigned it yet. Returns nullptr otherwise. */
 static const char *describe_pending_reassignment(struct diagnose_context *ctx)
 {
         const struct model_service *s = ctx->result->service;
@@ -163,8 +164,8 @@ static const char *describe_pending_reassignment(struct diagnose_context *ctx)
         bool single_service = ctx->model->snap->lists[SNAP_SERVICE].single_service;
         const char *reason;
 
-        if (!s->planned_ips || completeness_check_namespace_labels(ctx->model->snap, NULL) < 0)
-                return NULL;
+        if (!s->planned_ips || completeness_check_namespace_labels(ctx->model->snap, nullptr) < 0)
+                return nullptr;
         reason = describe_controller_reason(ctx);
         if (reason)
                 return reason;
@@ -177,9 +178,9 @@ static const char *describe_release(struct diagnose_context *ctx)
         const struct model_service *s = ctx->result->service;
 
         if (!ctx->result->addresses[0].pool) /* The finding about the IP says so already. */
-                return NULL;
-        if (completeness_check_namespace_labels(ctx->model->snap, NULL) < 0)
-                return NULL;
+                return nullptr;
+        if (completeness_check_namespace_labels(ctx->model->snap, nullptr) < 0)
+                return nullptr;
         return bounded_printf(ctx->model->arena, "the controller will release the Service's IP: %s",
                 s->rejections ? describe_rejections(ctx) : s->message);
 }

@@ -85,5 +85,5 @@ const char *announcement_first_node(const struct announcement_nodes *nodes)
                 if (nodes->by[p].n > 0)
                         return nodes->by[p].v[0];
         }
-        return NULL;
+        return nullptr;
 }

@@ -31,5 +31,5 @@ struct announcement_nodes { /* The nodes that announce a Service or an IP. Zero-
 /* Appends @node, which is borrowed, unless the list of @protocol is full. Returns false in that case. */
 bool announcement_add_node(struct announcement_nodes *nodes, struct arena *a,
         enum announcement_protocol protocol, const char *node);
-/* Returns the first node of the first protocol that has one, or NULL if no node announces. */
+/* Returns the first node of the first protocol that has one, or nullptr if no node announces. */
 const char *announcement_first_node(const struct announcement_nodes *nodes);

@@ -21,9 +21,9 @@ char *bounded_vprintf(struct arena *a, const char *fmt, va_list ap)
         char *text;
 
         if (bounded_is_full(a))
-                return NULL;
+                return nullptr;
         va_copy(again, ap);
-        len = (size_t)vsnprintf(NULL, 0, fmt, ap); /* An overflow gives -1, which counts as too long. */
+        len = (size_t)vsnprintf(nullptr, 0, fmt, ap); /* An overflow gives -1, which counts as too long. */
         len = MIN(len, BOUNDED_TEXT_MAX);
         text = arena_calloc(a, len + 1, 1);
         (void)vsnprintf(text, len + 1, fmt, again);
@@ -44,5 +44,5 @@ const char *bounded_printf(struct arena *a, const char *fmt, ...)
 
 const char *bounded_dup(struct arena *a, const char *text)
 {
-        return text ? bounded_printf(a, "%s", text) : NULL;
+        return text ? bounded_printf(a, "%s", text) : nullptr;
 }

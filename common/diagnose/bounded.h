@@ -26,5 +26,5 @@ int bounded_check(const struct arena *a) MUST_CHECK;
 /* Like arena_printf() and arena_dup(), but these return "" if the arena is full. */
 const char *bounded_printf(struct arena *a, const char *fmt, ...) PRINTF_LIKE(2, 3);
 const char *bounded_dup(struct arena *a, const char *text);
-/* Returns a text that the caller may change, or NULL if the arena is full. */
+/* Returns a text that the caller may change, or nullptr if the arena is full. */
 char *bounded_vprintf(struct arena *a, const char *fmt, va_list ap) PRINTF_LIKE(2, 0);

@@ -12,7 +12,7 @@
 
 bool completeness_list_is_intact(const cJSON *tree)
 {
-        const cJSON *doc, *items = NULL;
+        const cJSON *doc, *items = nullptr;
 
         if (!cJSON_IsArray(tree))
                 return true;

@@ -17,7 +17,7 @@ bool completeness_list_is_intact(const cJSON *tree);
 
 /* Checks that the snapshot contains Services and Nodes, which every cluster has. Only the kinds in @kinds (a
  * bitmask of 1u << enum snapshot_kind) are checked. Returns 0, or -ENODATA with a message that says what
- * @file lacks. @file is NULL if several files were read. */
+ * @file lacks. @file is nullptr if several files were read. */
 int completeness_check_cluster(
         const struct snapshot *s, unsigned kinds, const char *file, struct err *e) MUST_CHECK;
 

@@ -62,15 +62,15 @@ int announced_new(struct announced_context **ret, const struct announced_lists *
 struct announced_context *announced_free(struct announced_context *a)
 {
         if (!a)
-                return NULL;
+                return nullptr;
         model_fini(&a->model);
         free(a);
-        return NULL;
+        return nullptr;
 }
 
 int announced_collect_speakers(struct announced_speakers *ret, const struct announced_lists *l)
 {
-        CLEANUP(announced_freep) struct announced_context *a = NULL;
+        CLEANUP(announced_freep) struct announced_context *a = nullptr;
         int r = announced_new(&a, l);
 
         *ret = (struct announced_speakers){ .any_reported = true };
@@ -155,7 +155,7 @@ int announced_diagnose(struct announced_context *a, const struct service *s, str
         r = diagnose_service(&diagnosis, &a->model, o);
         if (r == 0)
                 summarize(ret, &a->model, &diagnosis);
-        o->bgp_statuses = NULL;
+        o->bgp_statuses = nullptr;
         a->model.arena = saved_arena;
         return r;
 }

@@ -44,7 +44,7 @@ void announced_append_bgp(struct announced_result *result)
 
 bool announced_names_bgp(const char *message)
 {
-        return strstr(message, BY_BGP) != NULL;
+        return strstr(message, BY_BGP) != nullptr;
 }
 
 bool announced_names_announcers(const char *message)
@@ -55,12 +55,12 @@ bool announced_names_announcers(const char *message)
 /* Only the first run of quoted names counts, because later text may quote a pool. */
 const char *announced_next_node(const char *message, const char *previous, size_t *ret_len)
 {
-        const char *after = previous ? strchr(previous, '"') + 1 : NULL;
+        const char *after = previous ? strchr(previous, '"') + 1 : nullptr;
         const char *open = after ? after + strspn(after, ", and") : strchr(message, '"');
-        const char *close = open && *open == '"' ? strchr(open + 1, '"') : NULL;
+        const char *close = open && *open == '"' ? strchr(open + 1, '"') : nullptr;
 
         if (!close) /* A message may also have been truncated. */
-                return NULL;
+                return nullptr;
         *ret_len = (size_t)(close - open - 1);
         return open + 1;
 }

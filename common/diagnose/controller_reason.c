@@ -25,14 +25,14 @@ static bool is_false(const struct condition *c)
         return c && strcmp(c->status, "False") == 0;
 }
 
-/* Returns the reason why the Service does not have the IPs that the model has found for it, or NULL. */
+/* Returns the reason why the Service does not have the IPs that the model has found for it, or nullptr. */
 static const char *reason_against_ips(const struct model_service *s, const struct condition *c)
 {
         const bool reports_lack = is_false(c) || (c && condition_ips_lacks_family(c->message));
 
         if (is_status_refused(s, c))
                 return s->refused_event->message;
-        return reports_lack ? c->message : NULL;
+        return reports_lack ? c->message : nullptr;
 }
 
 const char *controller_reason_find(const struct model *m, const struct model_service *s)
@@ -43,8 +43,8 @@ const char *controller_reason_find(const struct model *m, const struct model_ser
         const bool has_other_reason = is_false(c) && strcmp(c->reason, "AllocationFailed") != 0;
 
         if (!may_have_ready_controller(m->snap))
-                return NULL;
+                return nullptr;
         if (finds_new_ips)
                 return reason_against_ips(s, c);
-        return has_other_reason ? c->message : NULL;
+        return has_other_reason ? c->message : nullptr;
 }

@@ -7,6 +7,6 @@
  * So its reason takes precedence where the two differ, unless no controller is ready to keep that reason up to date. */
 #include "common/diagnose/model.h"
 
-/* Returns the message of the Service's condition or event if the controller does not do what model_simulate_allocation()
- * has predicted, and otherwise NULL. */
+/* Returns the message of the Service's condition or event if the controller does not do what
+ * model_simulate_allocation() has predicted, and otherwise nullptr. */
 const char *controller_reason_find(const struct model *m, const struct model_service *s);

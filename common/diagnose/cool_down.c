@@ -5,15 +5,15 @@
 #include <inttypes.h>
 #include <string.h>
 
-/* Returns the ready controller's --reuse-delay, "0" if there is no such controller or flag, or NULL if the Pods are
- * unknown. */
+/* Returns the ready controller's --reuse-delay, "0" if there is no such controller or flag, or nullptr if the
+ * Pods are unknown. */
 static const char *configured_delay(const struct snapshot *s)
 {
         const struct pod *controller = pods_find_ready_controller(s);
-        const char *delay = controller ? pods_flag_value(controller, "reuse-delay") : NULL;
+        const char *delay = controller ? pods_flag_value(controller, "reuse-delay") : nullptr;
 
         if (!snapshot_knows(s, SNAP_POD))
-                return NULL;
+                return nullptr;
         return delay ? delay : "0";
 }
 
@@ -57,7 +57,7 @@ const char *cool_down_describe(struct model *m, const struct cool_down *c)
         const char *delay;
 
         if (n == 0)
-                return NULL;
+                return nullptr;
         delay = configured_delay(m->snap);
         if (!delay)
                 return bounded_printf(m->arena,
@@ -75,7 +75,7 @@ const char *cool_down_describe_shortage(struct model *m, const char *name, const
         struct cool_down c;
 
         if (!ipam_pool_get(m->ipam, name, &info))
-                return NULL;
+                return nullptr;
         c = cool_down_subtract(m, &info);
         for (size_t f = 0; f < 2; f++) {
                 const bool is_short = wants[f] && info.counts.available[f] == 0;

@@ -14,7 +14,8 @@ struct cool_down {
 /* Moves the IPs in their cool-down from the available to the reserved ones in @info, which comes from m->ipam. Returns
  * their number. */
 struct cool_down cool_down_subtract(const struct model *m, struct ipam_pool_info *info);
-/* Returns a text such as "1 released IP is in its cool-down (--reuse-delay=5m)" in m->arena, or NULL if there is none. */
+/* Returns a text such as "1 released IP is in its cool-down (--reuse-delay=5m)" in m->arena, or nullptr if
+ * there is none. */
 const char *cool_down_describe(struct model *m, const struct cool_down *c);
 /* Like cool_down_describe() for the pool @name, but only if the cool-down leaves it without a free IP of a family that
  * @q wants. */

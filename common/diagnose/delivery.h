@@ -27,8 +27,9 @@ struct delivery_address { /* One IP, and all Services that have it. */
 
 /* Returns false if delivery_check() finds nothing for @s, whatever the endpoints are. */
 bool delivery_may_fail(const struct service *s, bool shares_ip);
-/* Checks the Service @s, which is one of a->services. @l2_nodes announce it by layer 2, and are sorted. Returns NULL if there
- * is no problem. Otherwise returns the reason for the condition, and appends the problem and the fix to @message. */
+/* Checks the Service @s, which is one of a->services. @l2_nodes announce it by layer 2, and are sorted.
+ * Returns nullptr if there is no problem. Otherwise returns the reason for the condition, and appends the
+ * problem and the fix to @message. */
 const char *delivery_check(const struct delivery_address *a, const struct delivery_service *s,
         const struct str_list *l2_nodes, struct buf *message);
 /* Checks what can go wrong with any Service, but is not worth a watch of all EndpointSlices: it has endpoints, but none in the

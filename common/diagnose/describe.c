@@ -57,10 +57,10 @@ const char *diagnose_describe_misplaced(struct model *m, enum snapshot_kind kind
 const char *diagnose_pod_security(struct model *m)
 {
         const struct object *ns = snapshot_find(m->snap, SNAP_NAMESPACE, "", m->snap->ns);
-        const char *level = ns ? kv_get(&ns->labels, POD_SECURITY_LABEL) : NULL;
+        const char *level = ns ? kv_get(&ns->labels, POD_SECURITY_LABEL) : nullptr;
 
         if (!level || strcmp(level, "privileged") == 0)
-                return NULL;
+                return nullptr;
         return bounded_printf(m->arena,
                 "namespace %s has the label " POD_SECURITY_LABEL
                 "=%s, which rejects speaker Pods. Run " ALLOW_PRIVILEGED,
@@ -86,15 +86,15 @@ const char *diagnose_no_speaker(struct model *m)
                 ns, ns, ns);
 }
 
-/* Returns the Node that has the address @ip if it is not Ready, and otherwise NULL. */
+/* Returns the Node that has the address @ip if it is not Ready, and otherwise nullptr. */
 static const struct object *find_unready_owner(const struct model *m, const struct ip *ip)
 {
         const size_t owner = inventory_owner_of(m->inventory, ip);
         const struct object *node = owner == SIZE_MAX
-                ? NULL
+                ? nullptr
                 : snapshot_find(m->snap, SNAP_NODE, "", m->tables->nodes[owner].name);
 
-        return node && !node_of(node)->ready ? node : NULL;
+        return node && !node_of(node)->ready ? node : nullptr;
 }
 
 const char *diagnose_advise_missing_speaker(struct model *m, const struct ip *ip)

@@ -30,7 +30,7 @@ const char *diagnose_names_text(const struct diagnose_name_list *l);
 /* Explains why no speaker is running, with advice. The string is allocated in m->arena. */
 const char *diagnose_no_speaker(struct model *m);
 /* If the Pod Security label of the install namespace rejects speaker Pods, returns that label and the command
- * that changes it, in m->arena. Otherwise returns NULL. */
+ * that changes it, in m->arena. Otherwise returns nullptr. */
 const char *diagnose_pod_security(struct model *m);
 
 /* If objects of @kind exist only outside the install namespace, returns a clause such as "; IPAddressPool lan

@@ -13,16 +13,16 @@ static const char servicelb[] = "k3s ServiceLB";
 
 static const struct {
         /* A substring that identifies a load balancer's field manager, and the name to show for that load
-         * balancer (NULL to show the field manager itself). */
+         * balancer (nullptr to show the field manager itself). */
         const char *substring, *name;
 } balancers[] = {
         { "k3s", servicelb },
-        { "kube-vip", NULL },
-        { "cloud-controller", NULL },
-        { "purelb", NULL },
-        { "openelb", NULL },
-        { "loxilb", NULL },
-        { "cilium", NULL },
+        { "kube-vip", nullptr },
+        { "cloud-controller", nullptr },
+        { "purelb", nullptr },
+        { "openelb", nullptr },
+        { "loxilb", nullptr },
+        { "cilium", nullptr },
 };
 
 /* Returns the field manager of the Service's status. Returns "" if it is this controller, MetalLB or not
@@ -34,14 +34,14 @@ static const char *manager_of(const struct snapshot *s, const struct object *o)
         return f ? snapshot_summary_of(f)->text : "";
 }
 
-/* Returns the name to show if the field manager @manager is a known load balancer, otherwise NULL. Programs
- * that are not load balancers write the status too, for example when they restore a backup. */
+/* Returns the name to show if the field manager @manager is a known load balancer, otherwise nullptr.
+ * Programs that are not load balancers write the status too, for example when they restore a backup. */
 static const char *balancer_name(const char *manager)
 {
         for (size_t i = 0; i < ARRAY_LEN(balancers); i++)
                 if (strstr(manager, balancers[i].substring))
                         return balancers[i].name ? balancers[i].name : manager;
-        return NULL;
+        return nullptr;
 }
 
 bool foreign_lb_controller_has_allocated(const struct service *s)
@@ -80,7 +80,7 @@ const char *foreign_lb_describe(struct model *m, const struct model_service *s, 
                 all_node_ips &= is_node_ip(m->snap, in->ip);
         }
         if (!author && foreign_lb_controller_has_allocated(s->object))
-                return NULL;
+                return nullptr;
         if (!author && manager[0] != '\0')
                 author = manager;
         *ret_is_servicelb = author ? author == servicelb : all_node_ips;
@@ -93,5 +93,5 @@ const char *foreign_lb_describe(struct model *m, const struct model_service *s, 
         return has_hostname
                 ? bounded_printf(m->arena, "the status contains %s, as written by cloud load balancers",
                           buf_str(&ingress))
-                : NULL;
+                : nullptr;
 }

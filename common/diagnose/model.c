@@ -27,11 +27,11 @@ static struct model_service *add_service(struct model *m, const struct object *o
 struct model_service *model_find_service(const struct model *m, const char *ns, const char *name)
 {
         char key[1024];
-        struct model_service *s = NULL;
+        struct model_service *s = nullptr;
         size_t ns_len = strlen(ns), name_len = strlen(name);
 
         if (ns_len + name_len + 2 > sizeof(key))
-                return NULL;
+                return nullptr;
         memcpy(key, ns, ns_len);
         key[ns_len] = '/';
         memcpy(key + ns_len + 1, name, name_len + 1);
@@ -82,7 +82,7 @@ static void add_claims(struct model *m, struct model_service *s)
 static const struct service *next_service(void *ctx)
 {
         const struct model_claim **at = ctx;
-        const struct service *s = NULL;
+        const struct service *s = nullptr;
 
         for (; *at && !s; *at = (*at)->next)
                 s = (*at)->service->object;
@@ -102,7 +102,7 @@ const struct pool *model_find_bgp_pool(const struct model *m, const struct model
         size_t i =
                 eligibility_pool_of(m->inventory, m->bgp.conf->advertised, &address->ip, next_service, &at);
 
-        return i == SIZE_MAX ? NULL : pool_of(*m->tables->pools[i].object);
+        return i == SIZE_MAX ? nullptr : pool_of(*m->tables->pools[i].object);
 }
 
 bool model_has_endpoints(const struct model *m, const struct model_service *s)
@@ -139,7 +139,7 @@ static void parse_l2_announcers(struct model *m, struct model_service *s, const 
 {
         size_t len = 0;
 
-        for (const char *node = NULL; (node = announced_next_node(text, node, &len));)
+        for (const char *node = nullptr; (node = announced_next_node(text, node, &len));)
                 if (!announcement_add_node(&s->announcers, m->arena, ANNOUNCEMENT_LAYER2,
                             bounded_printf(m->arena, "%.*s", (int)len, node)))
                         return;
@@ -160,7 +160,7 @@ static void find_assigned_events(struct model *m)
                 bool is_l2_assignment =
                         strcmp(e->reason, "nodeAssigned") == 0 && strstr(e->message, "\"layer2\"");
                 struct model_service *s =
-                        is_l2_assignment ? model_find_service(m, e->involved_ns, e->involved_name) : NULL;
+                        is_l2_assignment ? model_find_service(m, e->involved_ns, e->involved_name) : nullptr;
 
                 if (s)
                         keep_latest(&s->assigned_event, e);
@@ -234,7 +234,7 @@ static void find_refused_events(struct model *m)
                 const bool is_refusal =
                         strcmp(e->reason, "StatusRefused") == 0 && strcmp(e->involved_kind, "Service") == 0;
                 struct model_service *s =
-                        is_refusal ? model_find_service(m, e->involved_ns, e->involved_name) : NULL;
+                        is_refusal ? model_find_service(m, e->involved_ns, e->involved_name) : nullptr;
 
                 if (s)
                         keep_latest(&s->refused_event, e);
@@ -250,7 +250,7 @@ static int add_services(struct model *m)
                         return ERR_TOO_BIG;
                 s = add_service(m, o);
                 add_claims(m, s);
-                spread_groups_update(&m->own_groups, NULL, s->object, m->snap->lb_class);
+                spread_groups_update(&m->own_groups, nullptr, s->object, m->snap->lb_class);
         }
         SNAPSHOT_FOREACH (o, m->snap, SNAP_ENDPOINTSLICE) {
                 struct model_endpoints *e;
@@ -261,7 +261,7 @@ static int add_services(struct model *m)
                 e = arena_calloc(m->arena, 1, sizeof(*e));
                 *e = (struct model_endpoints){ endpointslice_of(o), s->endpointslices };
                 s->endpointslices = e;
-                s->any_endpoint |= eligibility_count_endpoints(e->eps, NULL) > 0;
+                s->any_endpoint |= eligibility_count_endpoints(e->eps, nullptr) > 0;
         }
         ANNOUNCEMENT_FOREACH_PROTOCOL (p) {
                 read_announcers(m, p);
@@ -283,13 +283,13 @@ static int build(struct model *m)
         inventory_set_clock(m->inventory, m->snap->now_s * 1000);
         m->cluster = cluster_new(m->inventory, 0, &m->members);
         SNAPSHOT_FOREACH (o, m->snap, SNAP_NODE) {
-                inventory_update_node(m->inventory, NULL, o, 0);
+                inventory_update_node(m->inventory, nullptr, o, 0);
         }
         SNAPSHOT_FOREACH (o, m->snap, SNAP_POOL) {
-                inventory_update_pool(m->inventory, NULL, o, 0);
+                inventory_update_pool(m->inventory, nullptr, o, 0);
         }
         SNAPSHOT_FOREACH (o, m->snap, SNAP_L2ADV) {
-                cluster_update_l2adv(m->cluster, NULL, o, 0);
+                cluster_update_l2adv(m->cluster, nullptr, o, 0);
         }
         cluster_build(m->cluster);
         m->tables = cluster_tables(m->cluster);
@@ -297,7 +297,7 @@ static int build(struct model *m)
         m->reachable = arena_calloc(m->arena, m->tables->n_nodes + 1, sizeof(*m->reachable));
         r = model_read_speakers(m);
         if (r == 0)
-                r = model_resolve_bgp(m, NULL);
+                r = model_resolve_bgp(m, nullptr);
         if (r < 0)
                 return r;
         m->groups = &m->own_groups;

@@ -79,14 +79,14 @@ int model_resolve_bgp(struct model *m, const struct model *previous)
 
                 in.lists[kind] = (struct bgpconf_objects){ l->v, l->n, l->state != SNAP_KNOWN };
         }
-        m->bgp.conf = bgpconf_new(&in, previous ? previous->bgp.conf : NULL);
+        m->bgp.conf = bgpconf_new(&in, previous ? previous->bgp.conf : nullptr);
         m->bgp.is_used = snapshot_uses_bgp(m->snap) || any_session_is_reported(m);
         m->bgp.advs_known = is_readable(m->snap, SNAP_BGPADV);
         m->bgp.peers_known = is_readable(m->snap, SNAP_BGPPEER);
         find_first_error(&m->bgp);
         m->bgp.nodes = arena_calloc(m->arena, in.inventory->n_nodes, sizeof(*m->bgp.nodes));
         for (size_t i = 0; i < in.inventory->n_nodes && n_objects > 0; i++) {
-                bgpconf_node_init(&m->bgp.nodes[i], m->bgp.conf, in.inventory->nodes[i], NULL);
+                bgpconf_node_init(&m->bgp.nodes[i], m->bgp.conf, in.inventory->nodes[i], nullptr);
                 m->bgp.nodes[i].excluded &= !m->ignore_exclude;
                 if (previous)
                         keep_offers(&m->bgp.nodes[i].offers, in.inventory->nodes[i], previous);
@@ -107,5 +107,5 @@ void model_fini_bgp(struct model *m)
         for (size_t i = 0; m->bgp.nodes && i < m->tables->n_nodes; i++)
                 bgpconf_node_fini(&m->bgp.nodes[i]);
         (void)bgpconf_unref(m->bgp.conf);
-        m->bgp = (struct model_bgp){ .conf = NULL };
+        m->bgp = (struct model_bgp){ .conf = nullptr };
 }

@@ -55,8 +55,8 @@ static const char *check_nodes(
         struct model_address *address = a->claim->address;
         const struct delivery_service *s;
 
-        if (!delivery_may_fail(ctx->service, address->claims->next != NULL))
-                return NULL;
+        if (!delivery_may_fail(ctx->service, address->claims->next != nullptr))
+                return nullptr;
         if (!address->delivery)
                 address->delivery = describe_address(ctx->model, address);
         s = &address->delivery->services[a->claim->index];

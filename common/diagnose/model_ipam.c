@@ -9,7 +9,7 @@
 
 static void fill_subnets(struct model *m)
 {
-        CLEANUP(freep) struct ip_prefix *v = NULL;
+        CLEANUP(freep) struct ip_prefix *v = nullptr;
         size_t n = 0, cap = 0;
 
         for (size_t i = 0; i < m->tables->n_nodes; i++) {
@@ -30,7 +30,7 @@ static void fill_ipam(struct model *m)
         const struct snapshot_list *namespaces = &m->snap->lists[SNAP_NAMESPACE];
         const struct pool **pools = arena_calloc(m->arena, l->n + 1, sizeof(const struct pool *));
         size_t n = 0, capacity = 1;
-        CLEANUP(freep) struct ip *ips = NULL;
+        CLEANUP(freep) struct ip *ips = nullptr;
 
         SNAPSHOT_FOREACH (o, m->snap, SNAP_NODE)
                 capacity += node_of(o)->n_addresses;
@@ -63,7 +63,7 @@ static void record_rejections(struct model *m, struct model_service *s, const st
                 rejections->v[i].pool = bounded_dup(m->arena, rejections->v[i].pool);
                 rejections->v[i].other = bounded_dup(m->arena, rejections->v[i].other);
         }
-        s->rejections = rejections->n > 0 ? rejections : NULL;
+        s->rejections = rejections->n > 0 ? rejections : nullptr;
 }
 
 static const char *format_planned_ips(struct model *m, const struct plan *plan)
@@ -71,7 +71,7 @@ static const char *format_planned_ips(struct model *m, const struct plan *plan)
         const char *text = "";
 
         if (!plan->ingress_differs)
-                return NULL;
+                return nullptr;
         for (size_t i = 0; i < plan->n_ingress; i++)
                 text = bounded_printf(m->arena, "%s%s%s", text, i ? " and " : "", plan->ingress[i].ip);
         return text;
@@ -82,7 +82,7 @@ static int replan(
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(4096);
         const struct object *ns = snapshot_find(labels, SNAP_NAMESPACE, "", s->object->meta.ns);
-        const struct plan_input in = { .service = s->object, .ns_labels = ns ? &ns->labels : NULL };
+        const struct plan_input in = { .service = s->object, .ns_labels = ns ? &ns->labels : nullptr };
         const struct plan_conf conf = { .lb_class = m->snap->lb_class };
         struct plan plan;
 
@@ -91,7 +91,7 @@ static int replan(
         plan_service(&plan, a, m->ipam, &conf, &in, 0);
         s->state = plan.state;
         s->message = "";
-        s->rejections = NULL;
+        s->rejections = nullptr;
         s->planned_ips = format_planned_ips(m, &plan);
         s->planned_pool = s->planned_ips && plan.pool ? bounded_dup(m->arena, plan.pool) : "";
         if (plan.state == PLAN_UNMANAGED)
@@ -115,7 +115,7 @@ int model_replan(struct model *m, struct model_service *s, const struct snapshot
 static void restore_allocation(
         struct model *m, const struct model_service *s, const struct ipam_assignment *allocation)
 {
-        CLEANUP(arena_freep) struct arena *a = NULL;
+        CLEANUP(arena_freep) struct arena *a = nullptr;
         const struct object *ns = snapshot_find(m->snap, SNAP_NAMESPACE, "", s->object->meta.ns);
         struct ipam_assignment now;
         struct request q;
@@ -125,8 +125,8 @@ static void restore_allocation(
         if (now.n == allocation->n && memcmp(now.ips, allocation->ips, now.n * sizeof(now.ips[0])) == 0)
                 return;
         a = arena_new(4096);
-        request_init(&q, a, s->object, ns ? &ns->labels : NULL);
-        ipam_claim(m->ipam, &q, allocation->ips, allocation->n, 0, NULL);
+        request_init(&q, a, s->object, ns ? &ns->labels : nullptr);
+        ipam_claim(m->ipam, &q, allocation->ips, allocation->n, 0, nullptr);
 }
 
 static int simulate_service(struct model *m, struct model_service *s)
@@ -156,7 +156,7 @@ void model_load_ipam(struct model *m)
         for (size_t i = 0; i < l->n; i++) {
                 const struct object *ns = snapshot_find(m->snap, SNAP_NAMESPACE, "", l->v[i]->ns);
 
-                v[i] = (struct plan_input){ service_of(l->v[i]), ns ? &ns->labels : NULL };
+                v[i] = (struct plan_input){ service_of(l->v[i]), ns ? &ns->labels : nullptr };
         }
         plan_claim_all(m->ipam, &conf, v, l->n, 0);
 }

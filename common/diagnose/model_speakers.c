@@ -20,14 +20,14 @@ const struct model_speaker *model_find_speaker(const struct model *m, const char
                 else
                         lo = mid + 1;
         }
-        return NULL;
+        return nullptr;
 }
 
 static struct model_speaker *speaker_at(struct model *m, const char *node)
 {
         const struct model_speaker *s = model_find_speaker(m, node);
 
-        return s ? &m->speakers[s - m->speakers] : NULL;
+        return s ? &m->speakers[s - m->speakers] : nullptr;
 }
 
 static void read_report(struct model *m, struct model_speaker *s)
@@ -164,7 +164,7 @@ static void mark_running_speakers(struct model *m, bool pods_known)
                 if (m->all_nodes_unready)
                         s->is_running = s->pod || s->state;
                 else
-                        s->is_running = (pods_known ? has_working_pod(s) : s->state != NULL) &&
+                        s->is_running = (pods_known ? has_working_pod(s) : s->state != nullptr) &&
                                 !(o && node_of(o)->unready);
         }
 }
@@ -187,20 +187,20 @@ static bool is_isolated(const struct model *m, size_t i)
 static const struct model_speaker *find_same_node_ip(const struct model *m, const struct model_speaker *s)
 {
         if (s->node_ip.family == IP_NONE)
-                return NULL;
+                return nullptr;
         for (const struct model_speaker *x = m->speakers; x < m->speakers + m->tables->n_nodes; x++) {
                 const bool is_match = x != s && x->is_running && ip_equal(&x->node_ip, &s->node_ip);
 
                 if (is_match)
                         return x;
         }
-        return NULL;
+        return nullptr;
 }
 
 static void mark_isolated_speakers(struct model *m)
 {
         SNAPSHOT_FOREACH (o, m->snap, SNAP_NODE) {
-                struct model_speaker *s = node_of(o)->n_internal > 0 ? speaker_at(m, o->name) : NULL;
+                struct model_speaker *s = node_of(o)->n_internal > 0 ? speaker_at(m, o->name) : nullptr;
 
                 if (s)
                         s->node_ip = node_of(o)->addresses[0];
@@ -249,7 +249,7 @@ static bool read_pods(struct model *m)
                 s = speaker_at(m, pod_of(o)->node);
                 if (s && (!s->pod || pod_of(o)->ready))
                         s->pod = pod_of(o);
-                any |= s != NULL;
+                any |= s != nullptr;
         }
         return any;
 }
@@ -260,7 +260,7 @@ static int read_states(struct model *m)
                 return 0;
         SNAPSHOT_FOREACH (o, m->snap, SNAP_CONFSTATE) {
                 struct model_speaker *s =
-                        strncmp(o->name, "speaker-", 8) == 0 ? speaker_at(m, o->name + 8) : NULL;
+                        strncmp(o->name, "speaker-", 8) == 0 ? speaker_at(m, o->name + 8) : nullptr;
 
                 if (!s)
                         continue;

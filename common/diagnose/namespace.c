@@ -20,11 +20,11 @@ static size_t count_in_namespace(const struct snapshot_list *l, enum snapshot_ki
         return n;
 }
 
-/* Returns the namespace that has the most objects of @kind, or NULL if there are no such objects. */
+/* Returns the namespace that has the most objects of @kind, or nullptr if there are no such objects. */
 static const char *most_common_namespace(const struct snapshot *s, enum snapshot_kind kind)
 {
         const struct snapshot_list *l = &s->lists[kind];
-        const char *best = NULL, *last = NULL;
+        const char *best = nullptr, *last = nullptr;
         size_t best_n = 0;
 
         for (size_t i = 0; i < l->n; i++) {
@@ -111,7 +111,7 @@ const struct object *namespace_only_misplaced(const struct snapshot *s, enum sna
         const struct snapshot_list *l = &s->misplaced[kind == SNAP_L2ADV];
 
         assert(kind == SNAP_POOL || kind == SNAP_L2ADV);
-        return s->lists[kind].n == 0 && l->n > 0 ? l->v[0] : NULL;
+        return s->lists[kind].n == 0 && l->n > 0 ? l->v[0] : nullptr;
 }
 
 bool namespace_is_misplaced(const struct snapshot *s, enum snapshot_kind kind, const struct object *o)

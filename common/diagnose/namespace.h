@@ -22,7 +22,7 @@ void namespace_set(struct snapshot *s, const char *ns);
  * moved to s->misplaced. */
 void namespace_filter(struct snapshot *s);
 /* If objects of @kind (SNAP_POOL or SNAP_L2ADV) exist only in other namespaces, returns one of them.
- * Otherwise returns NULL. */
+ * Otherwise returns nullptr. */
 const struct object *namespace_only_misplaced(const struct snapshot *s, enum snapshot_kind kind);
 /* Returns true if namespace_filter() removed an object of @kind with the namespace and name of @o. */
 bool namespace_is_misplaced(const struct snapshot *s, enum snapshot_kind kind, const struct object *o);

@@ -66,7 +66,7 @@ const struct pod *pods_find_ready_controller(const struct snapshot *s)
                 if (is_ready_controller)
                         return pod_of(o);
         }
-        return NULL;
+        return nullptr;
 }
 
 /* A boolean flag never takes the next argument as its value; see flags.h. */
@@ -88,7 +88,7 @@ static const char *flag_value(const struct pod *p, const char *name, bool is_boo
                         return !is_bool && i + 1 < p->args.n && p->args.v[i + 1][0] != '-' ? p->args.v[i + 1]
                                                                                            : "true";
         }
-        return NULL;
+        return nullptr;
 }
 
 const char *pods_flag_value(const struct pod *p, const char *name)
@@ -149,11 +149,11 @@ bool pods_bgp_disabled(const struct snapshot *s)
         return false;
 }
 
-/* Returns the --lb-class of a controller or speaker Pod, "" if none of them has the flag, or NULL if there
+/* Returns the --lb-class of a controller or speaker Pod, "" if none of them has the flag, or nullptr if there
  * are no such Pods. */
 static const char *class_from_pods(const struct snapshot *s)
 {
-        const char *class = NULL;
+        const char *class = nullptr;
 
         SNAPSHOT_FOREACH (o, s, SNAP_POD) {
                 const struct pod *p = pod_of(o);
@@ -167,11 +167,11 @@ static const char *class_from_pods(const struct snapshot *s)
         return class;
 }
 
-/* Returns the class of the Services that have an IP from this installation. Returns NULL if there are no such
- * Services or if their classes differ. */
+/* Returns the class of the Services that have an IP from this installation. Returns nullptr if there are no
+ * such Services or if their classes differ. */
 static const char *class_from_services(const struct snapshot *s, bool *any_has_class)
 {
-        const char *class = NULL;
+        const char *class = nullptr;
 
         SNAPSHOT_FOREACH (o, s, SNAP_SERVICE) {
                 const char *service_class = service_of(o)->lb_class ? service_of(o)->lb_class : "";
@@ -180,7 +180,7 @@ static const char *class_from_services(const struct snapshot *s, bool *any_has_c
                 if (!service_of(o)->is_load_balancer || !annotation_get(o, "ip-allocated-from-pool"))
                         continue;
                 if (class && strcmp(class, service_class) != 0)
-                        return NULL;
+                        return nullptr;
                 class = service_class;
         }
         return class;

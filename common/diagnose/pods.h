@@ -10,13 +10,13 @@ const char *pods_component(const struct object *o);
 bool pods_is_speaker(const struct pod *p);
 bool pods_is_controller(const struct pod *p);
 bool pods_is_pending(const struct pod *p);
-/* Returns true if the kubelet reports that the Pod's container has not started or has exited. A node that is down
- * reports neither. @p may be NULL. */
+/* Returns true if the kubelet reports that the Pod's container has not started or has exited. A node that is
+ * down reports neither. @p may be nullptr. */
 bool pods_is_stopped(const struct pod *p);
-/* Returns a controller Pod that is ready, or NULL. */
+/* Returns a controller Pod that is ready, or nullptr. */
 const struct pod *pods_find_ready_controller(const struct snapshot *s);
 /* Returns the value of "--name=VALUE" or "--name VALUE" in the Pod's arguments. Returns "true" for a flag
- * without a value, and NULL if the flag is absent. */
+ * without a value, and nullptr if the flag is absent. */
 const char *pods_flag_value(const struct pod *p, const char *name);
 /* Returns true if a speaker Pod runs with --ignore-exclude-lb. This is needed for speakers that publish no
  * node report. */
@@ -24,7 +24,7 @@ bool pods_ignores_exclude_label(const struct pod *p);
 /* Returns the tag of the Pod's image, or "" if it has none. */
 const char *pods_image_tag(const struct pod *p);
 
-/* Sets the loadBalancerClass that the installation handles in @s. Uses @user_class if it is not NULL,
+/* Sets the loadBalancerClass that the installation handles in @s. Uses @user_class if it is not nullptr,
  * otherwise the --lb-class flag of the Pods, otherwise the class of the Services that have an IP from a pool.
  * Call snapshot_seal() first, because the class is borrowed from an object and sealing frees duplicate
  * objects. */

@@ -79,7 +79,7 @@ bool pool_lint_broadcast(const struct pool_lint_subnet *subnet, struct ip *ret)
 void pool_lint_subnets_fini(struct pool_lint_subnets *s)
 {
         free(s->v);
-        *s = (struct pool_lint_subnets){ .v = NULL };
+        *s = (struct pool_lint_subnets){ .v = nullptr };
 }
 
 /* ---- ranges outside the subnets ---- */
@@ -172,8 +172,8 @@ bool pool_lint_host_bits(char out[static POOL_LINT_TEXT_MAX], const char *entry)
         struct ip_range range;
         struct ip host, end;
 
-        if (ip_prefix_parse(&prefix, entry, NULL) < 0 || ip_parse_n(&host, entry, strcspn(entry, "/")) < 0 ||
-                ip_equal(&host, &prefix.ip))
+        if (ip_prefix_parse(&prefix, entry, nullptr) < 0 ||
+                ip_parse_n(&host, entry, strcspn(entry, "/")) < 0 || ip_equal(&host, &prefix.ip))
                 return false;
         range = ip_prefix_range(&prefix);
         end = range.last;

@@ -22,12 +22,12 @@ struct pool_lint_subnets { /* The distinct subnets of all nodes. Zero-initialize
         bool is_incomplete; /* Some node may have a subnet that is not in @v. */
 };
 
-/* Adds the subnets of one speaker's node. Pass NULL for a speaker that has published no report. That and a
+/* Adds the subnets of one speaker's node. Pass nullptr for a speaker that has published no report. That and a
  * truncated report make the subnets unknown. */
 void pool_lint_subnets_add(struct pool_lint_subnets *s, const struct nodereport *report);
 /* True if at least one subnet was added and none is missing. */
 bool pool_lint_subnets_known(const struct pool_lint_subnets *s);
-/* Returns the first subnet that contains @ip, or NULL. */
+/* Returns the first subnet that contains @ip, or nullptr. */
 const struct ip_prefix *pool_lint_find_subnet(const struct pool_lint_subnets *s, const struct ip *ip);
 /* Finds the broadcast address of @subnet. IPv6 has none, and neither has a /31 (RFC 3021) or a /32. */
 bool pool_lint_broadcast(const struct pool_lint_subnet *subnet, struct ip *ret);

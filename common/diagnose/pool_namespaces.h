@@ -7,7 +7,8 @@
 
 struct pool_namespaces_source { /* All Namespaces of a cluster. */
         const void *ctx;
-        const struct object *(*find)(const void *ctx, const char *name); /* Returns NULL if there is none. */
+        /* Returns nullptr if there is none. */
+        const struct object *(*find)(const void *ctx, const char *name);
         /* Calls @fn for each Namespace until it returns something other than 0, and returns that. */
         int (*each)(const void *ctx, int (*fn)(void *arg, const struct object *o), void *arg);
 };

@@ -67,5 +67,5 @@ const char *diagnose_summary(struct model *m, const struct diagnose_result *resu
 {
         enum diagnose_level unused;
 
-        return diagnose_claim_summary(m, result, NULL, &unused);
+        return diagnose_claim_summary(m, result, nullptr, &unused);
 }

@@ -10,7 +10,8 @@ struct diagnose_finding {
         enum diagnose_level level;
         const char *reason; /* Condition reason, one CamelCase word. The string is static. */
         const char *text; /* The problem and, after a full stop, the advice if there is any. */
-        /* The Service's IP (its "claim") that the finding is about; NULL if it is not specific to one IP. */
+        /* The Service's IP (its "claim") that the finding is about; nullptr if it is not specific to one
+         * IP. */
         const struct model_claim *claim;
         /* The IP is announced in spite of this finding, which thus does not decide the condition. */
         bool is_announced;
@@ -41,19 +42,19 @@ enum diagnose_bgp_state {
 };
 
 struct diagnose_bgp_node {
-        const char *peer; /* The first BGPPeer that has `state`; NULL up to DIAGNOSE_BGP_NO_PEER. */
+        const char *peer; /* The first BGPPeer that has `state`; nullptr up to DIAGNOSE_BGP_NO_PEER. */
         enum diagnose_bgp_state state : 8; /* The furthest state of the node's peers. */
         enum bgpconf_reason reason : 8;
         unsigned n_sent; /* The peers that get the route. */
-        const char *taint; /* A taint of the node that an advertisement avoids, or NULL. */
+        const char *taint; /* A taint of the node that an advertisement avoids, or nullptr. */
 };
 
 struct diagnose_bgp_result { /* What BGP does with one IP. */
         /* A BGPAdvertisement selects the pool, or may do so. If false, all fields are zero. */
         bool covers_pool;
         bool covers_service; /* Such an advertisement also selects the Service. */
-        const struct bgpconf_entry *invalid_adv; /* An invalid advertisement of the pool, or NULL. */
-        struct diagnose_bgp_node *nodes; /* One for each node; NULL if the configuration cannot be read. */
+        const struct bgpconf_entry *invalid_adv; /* An invalid advertisement of the pool, or nullptr. */
+        struct diagnose_bgp_node *nodes; /* One for each node; nullptr if the configuration cannot be read. */
         size_t best; /* The first node on which the route gets furthest. */
         enum diagnose_bgp_state state; /* The state of that node. */
         size_t n_sessions_down;
@@ -65,7 +66,7 @@ struct diagnose_bgp_result { /* What BGP does with one IP. */
 struct diagnose_address_result {
         const struct model_claim *claim;
         const char *text; /* The IP as text. */
-        const struct cluster_pool *pool; /* NULL if the IP is in no pool. */
+        const struct cluster_pool *pool; /* nullptr if the IP is in no pool. */
         struct announcement_nodes announcers; /* The nodes that announce the IP, as far as is known. */
         struct diagnose_l2_result l2;
         struct diagnose_bgp_result bgp;
@@ -101,14 +102,14 @@ struct diagnose_context {
         const struct service *service;
         const char *reason; /* Condition reason given to the findings that are added next. */
         const struct model_claim *claim; /* The Service's IP that the findings added next are about. */
-        const char *fix; /* Advice that is appended to the next finding; may be NULL. */
-        const char *protocol; /* The protocol that diagnose_add_not_announced() names; may be NULL. */
+        const char *fix; /* Advice that is appended to the next finding; may be nullptr. */
+        const char *protocol; /* The protocol that diagnose_add_not_announced() names; may be nullptr. */
         bool is_announced; /* Copied to the findings that are added next. */
         bool is_served; /* The other protocol is known to bring the IP to its clients. */
         bool is_final; /* The diagnosis is complete; further findings are dropped. */
 };
 
-/* Adds a finding after those of the same or a higher level. Does nothing if @text is NULL. */
+/* Adds a finding after those of the same or a higher level. Does nothing if @text is nullptr. */
 void diagnose_add_finding(struct diagnose_context *ctx, enum diagnose_level level, const char *text);
 /* Adds the error "IP is not announced: @cause". It is only a warning if ctx->is_announced is set, and only a note if
  * ctx->is_served is. */

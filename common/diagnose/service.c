@@ -102,7 +102,7 @@ static void diagnose_protocols(struct diagnose_context *ctx, struct diagnose_add
 {
         bool bgp_may_work = a->uses_bgp && a->bgp.state >= DIAGNOSE_BGP_UNREPORTED;
 
-        ctx->protocol = a->uses_bgp ? "layer 2" : NULL;
+        ctx->protocol = a->uses_bgp ? "layer 2" : nullptr;
         ctx->is_announced = bgp_may_work;
         ctx->is_served = a->uses_bgp && a->bgp.state == DIAGNOSE_BGP_SENT &&
                 !pool_lint_find_subnet(&ctx->model->subnets, &a->claim->ip);
@@ -112,7 +112,7 @@ static void diagnose_protocols(struct diagnose_context *ctx, struct diagnose_add
         ctx->is_served = a->announcers.by[ANNOUNCEMENT_LAYER2].n > 0;
         if (a->uses_bgp)
                 diagnose_bgp_address(ctx, a);
-        ctx->protocol = NULL;
+        ctx->protocol = nullptr;
         ctx->is_announced = ctx->is_served = false;
         model_diagnose_delivery(ctx, a);
 }
@@ -145,7 +145,7 @@ static int diagnose_address(
                 diagnose_add_not_announced(ctx, a, explain_no_node_names(ctx));
         else
                 diagnose_protocols(ctx, a);
-        ctx->claim = NULL;
+        ctx->claim = nullptr;
         return 0;
 }
 
@@ -179,7 +179,7 @@ static bool check_foreign_lb(struct diagnose_context *ctx)
         bool is_servicelb = false;
         const char *other = !model_is_announced(ctx->model, ctx->result->service)
                 ? foreign_lb_describe(ctx->model, ctx->result->service, &is_servicelb)
-                : NULL;
+                : nullptr;
 
         if (!other)
                 return false;

@@ -168,7 +168,7 @@ static void mark_list_known(struct snapshot *s, const cJSON *json)
 
 int snapshot_add_json(struct snapshot *s, const cJSON *json, struct err *e)
 {
-        const cJSON *items = NULL, *item;
+        const cJSON *items = nullptr, *item;
         enum snapshot_kind kind;
 
         if (cJSON_IsArray(json))
@@ -245,7 +245,7 @@ const struct object *snapshot_find(
 {
         const struct object key = { .ns = ns, .name = name }, *at = &key;
         const struct snapshot_list *l = &s->lists[kind];
-        const struct object **found = l->n > 0 ? bsearch(&at, l->v, l->n, sizeof(*l->v), by_key) : NULL;
+        const struct object **found = l->n > 0 ? bsearch(&at, l->v, l->n, sizeof(*l->v), by_key) : nullptr;
 
-        return found ? *found : NULL;
+        return found ? *found : nullptr;
 }

@@ -75,7 +75,8 @@ struct snapshot {
          * effect. */
         struct snapshot_list misplaced[2];
         char ns[256]; /* The install namespace. */
-        /* The namespace that namespace_detect() prefers if it contains part of an installation; may be NULL. */
+        /* The namespace that namespace_detect() prefers if it contains part of an installation; may be
+         * nullptr. */
         const char *ns_hint;
         const char *lb_class; /* The --lb-class of the controller and the speakers; "" if not set. */
         /* The class could not be determined, and some Services have a loadBalancerClass. */
@@ -111,7 +112,7 @@ int snapshot_add_json(struct snapshot *s, const cJSON *json, struct err *e) MUST
  * later version is kept. */
 void snapshot_seal(struct snapshot *s);
 
-/* Returns the object, or NULL. snapshot_seal() must have been called on @s. @ns is "" for a cluster-scoped
+/* Returns the object, or nullptr. snapshot_seal() must have been called on @s. @ns is "" for a cluster-scoped
  * kind. */
 const struct object *snapshot_find(
         const struct snapshot *s, enum snapshot_kind kind, const char *ns, const char *name);

@@ -15,7 +15,7 @@ const char *announced_state_node_name(const struct object *o)
 {
         size_t len = strlen(STATE_PREFIX);
 
-        return strncmp(o->name, STATE_PREFIX, len) == 0 && o->name[len] ? o->name + len : NULL;
+        return strncmp(o->name, STATE_PREFIX, len) == 0 && o->name[len] ? o->name + len : nullptr;
 }
 
 bool announced_is_speaker(const struct object *pod)
@@ -86,7 +86,7 @@ static uint64_t *copy_reachable(struct arena *a, const uint64_t *reachable, size
 {
         size_t size = ELECT_BITMAP_WORDS(n_nodes) * sizeof(*reachable);
 
-        return reachable ? memcpy(arena_calloc(a, 1, size), reachable, size) : NULL;
+        return reachable ? memcpy(arena_calloc(a, 1, size), reachable, size) : nullptr;
 }
 
 static void collect_nodes(struct announced_speakers *to, const struct model *m)
@@ -127,7 +127,7 @@ static void add_failure(struct announced_speakers *to, struct model *m, const st
 
 static void add_failures_of(struct announced_speakers *to, struct model *m, const struct model_speaker *s)
 {
-        const struct nodereport *r = s->alive ? s->report : NULL;
+        const struct nodereport *r = s->alive ? s->report : nullptr;
 
         if (!r)
                 return;
@@ -189,7 +189,7 @@ int announced_collect_speakers_from_model(struct announced_speakers *ret, struct
         const bool has_address_problem = diagnose_find_unbound(m) || diagnose_duplicate_node_ip(m);
 
         SNAPSHOT_FOREACH (o, m->snap, SNAP_CONFSTATE)
-                s.any_reported |= announced_state_node_name(o) != NULL;
+                s.any_reported |= announced_state_node_name(o) != nullptr;
         /* These two come first, because their arrays are limited only by the size of the model. */
         collect_conflicts(&s, m);
         collect_selftest_failures(&s, m);
@@ -207,14 +207,14 @@ int announced_collect_speakers_from_model(struct announced_speakers *ret, struct
 void announced_speakers_fini(struct announced_speakers *s)
 {
         (void)arena_free(s->arena);
-        *s = (struct announced_speakers){ .arena = NULL };
+        *s = (struct announced_speakers){ .arena = nullptr };
 }
 
 const struct announced_node *announced_find_node(const struct announced_speakers *s, const char *name)
 {
         const struct announced_node key = { .name = name };
 
-        return s->nodes ? bsearch(&key, s->nodes, s->n_nodes, sizeof(key), by_name) : NULL;
+        return s->nodes ? bsearch(&key, s->nodes, s->n_nodes, sizeof(key), by_name) : nullptr;
 }
 
 bool announced_speaker_is_alive(const struct announced_speakers *s, const char *node)

@@ -39,5 +39,5 @@ const struct cluster_pool *claim_find_pool(
         const struct cluster_tables *t = cluster_tables(c);
         size_t index = eligibility_pool_of(cluster_inventory(c), t->advertised, ip, next, ctx);
 
-        return index == SIZE_MAX ? NULL : &t->pools[index];
+        return index == SIZE_MAX ? nullptr : &t->pools[index];
 }

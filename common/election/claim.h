@@ -18,6 +18,7 @@ void claim_mark_local_endpoints(const struct cluster *c, const struct endpointsl
 void claim_fill(struct elect_claim *ret, const struct service *s, bool any_endpoint,
         const struct cluster_pool *pool, const struct elect_l2adv **l2advs, const uint64_t *local);
 
-/* Returns the pool whose L2Advertisements apply to @ip, or NULL if there is none; see eligibility_pool_of(). */
+/* Returns the pool whose L2Advertisements apply to @ip, or nullptr if there is none; see
+ * eligibility_pool_of(). */
 const struct cluster_pool *claim_find_pool(
         const struct cluster *c, const struct ip *ip, const struct service *(*next)(void *ctx), void *ctx);

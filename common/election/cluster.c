@@ -12,7 +12,7 @@
 struct cluster_entry { /* An L2Advertisement. */
         UT_hash_handle hh; /* Keyed by name. */
         const struct object *latest; /* The most recently received version. */
-        /* Reference to the last valid version if the object is now invalid or deleted; otherwise NULL. */
+        /* Reference to the last valid version if the object is now invalid or deleted; otherwise nullptr. */
         struct object *last_valid;
         const struct object *effective; /* The version in effect: last_valid if set, otherwise latest. */
         /* Time at which a deleted object stops being used; 0 if the object still exists. */
@@ -54,12 +54,12 @@ struct cluster *cluster_free(struct cluster *c)
         struct cluster_entry *entry, *after;
 
         if (!c)
-                return NULL;
+                return nullptr;
         HASH_ITER (hh, c->l2advs, entry, after)
                 entry_drop(c, entry);
         (void)arena_free(c->tables.arena);
         free(c);
-        return NULL;
+        return nullptr;
 }
 
 const struct inventory *cluster_inventory(const struct cluster *c)
@@ -203,7 +203,7 @@ static void build_nodes(struct cluster *c, const struct inventory_tables *from)
                         .excluded = node->excluded,
                         .last_resort = uses_readiness(c) && node->unready,
                         .control_plane =
-                                kv_get(&node->labels, "node-role.kubernetes.io/control-plane") != NULL,
+                                kv_get(&node->labels, "node-role.kubernetes.io/control-plane") != nullptr,
                         .outside_spread = !members_has_speaker(c->members, node->name),
                 };
         }
@@ -225,9 +225,9 @@ static struct elect_l2adv select_nodes(
         uint64_t *selected = arena_calloc(a, ELECT_BITMAP_WORDS(from->n_nodes) + 1, sizeof(*selected));
         uint64_t *tainted = l2adv->avoided_taints.n > 0
                 ? arena_calloc(a, ELECT_BITMAP_WORDS(from->n_nodes) + 1, sizeof(*tainted))
-                : NULL;
+                : nullptr;
         int64_t *scores =
-                l2adv->n_preferences > 0 ? arena_calloc(a, from->n_nodes + 1, sizeof(*scores)) : NULL;
+                l2adv->n_preferences > 0 ? arena_calloc(a, from->n_nodes + 1, sizeof(*scores)) : nullptr;
 
         for (size_t i = 0; i < from->n_nodes; i++) {
                 if (!selector_list_matches(&l2adv->node_selectors, &from->nodes[i]->labels))
@@ -314,12 +314,12 @@ const struct cluster_pool *cluster_pool_of(const struct cluster *c, const struct
 {
         size_t index = inventory_pool_of(c->inventory, c->tables.advertised, ip);
 
-        return index == SIZE_MAX ? NULL : &c->tables.pools[index];
+        return index == SIZE_MAX ? nullptr : &c->tables.pools[index];
 }
 
 const struct elect_node *cluster_owner_of(const struct cluster *c, const struct ip *ip)
 {
         size_t index = inventory_owner_of(c->inventory, ip);
 
-        return index == SIZE_MAX ? NULL : &c->tables.nodes[index];
+        return index == SIZE_MAX ? nullptr : &c->tables.nodes[index];
 }

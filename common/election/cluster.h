@@ -42,7 +42,7 @@ struct cluster *cluster_new(struct inventory *inventory, uint32_t grace_ms, cons
 struct cluster *cluster_free(struct cluster *c);
 const struct inventory *cluster_inventory(const struct cluster *c);
 
-/* Applies one change: @old is NULL for an added object and @cur is NULL for a deleted object. */
+/* Applies one change: @old is nullptr for an added object and @cur is nullptr for a deleted object. */
 void cluster_update_l2adv(
         struct cluster *c, const struct object *old, const struct object *cur, uint64_t now_ms);
 void cluster_members_changed(struct cluster *c);
@@ -55,7 +55,7 @@ void cluster_expire(struct cluster *c, uint64_t now_ms);
 
 void cluster_build(struct cluster *c);
 const struct cluster_tables *cluster_tables(const struct cluster *c);
-/* Returns the pool that contains @ip, or NULL. */
+/* Returns the pool that contains @ip, or nullptr. */
 const struct cluster_pool *cluster_pool_of(const struct cluster *c, const struct ip *ip);
 /* Returns the value for elect_input.ip_owner. */
 const struct elect_node *cluster_owner_of(const struct cluster *c, const struct ip *ip);

@@ -22,9 +22,9 @@ struct elect *elect_new(void)
 {
         struct elect *e = xcalloc(1, sizeof(*e));
 
-        e->sha256 = EVP_MD_fetch(NULL, "SHA256", NULL);
+        e->sha256 = EVP_MD_fetch(nullptr, "SHA256", nullptr);
         e->ctx = EVP_MD_CTX_new();
-        if (!e->sha256 || !e->ctx || EVP_DigestInit_ex(e->ctx, e->sha256, NULL) != 1)
+        if (!e->sha256 || !e->ctx || EVP_DigestInit_ex(e->ctx, e->sha256, nullptr) != 1)
                 alloc_failed();
         return e;
 }
@@ -32,11 +32,11 @@ struct elect *elect_new(void)
 struct elect *elect_free(struct elect *e)
 {
         if (!e)
-                return NULL;
+                return nullptr;
         EVP_MD_CTX_free(e->ctx);
         EVP_MD_free(e->sha256);
         free(e);
-        return NULL;
+        return nullptr;
 }
 
 enum announce_reason elect_claim_reason(const struct elect_claim *c)
@@ -156,10 +156,10 @@ static void hash_node(struct elect *e, const struct elect_input *in, size_t i, s
 
         if (p->hashed)
                 return;
-        if (EVP_DigestInit_ex(e->ctx, NULL, NULL) != 1 || EVP_DigestUpdate(e->ctx, name, strlen(name)) != 1 ||
-                EVP_DigestUpdate(e->ctx, "#", 1) != 1 ||
+        if (EVP_DigestInit_ex(e->ctx, nullptr, nullptr) != 1 ||
+                EVP_DigestUpdate(e->ctx, name, strlen(name)) != 1 || EVP_DigestUpdate(e->ctx, "#", 1) != 1 ||
                 EVP_DigestUpdate(e->ctx, in->key, strlen(in->key)) != 1 ||
-                EVP_DigestFinal_ex(e->ctx, p->digest, NULL) != 1)
+                EVP_DigestFinal_ex(e->ctx, p->digest, nullptr) != 1)
                 alloc_failed();
         p->hashed = true;
 }

@@ -60,8 +60,8 @@ static inline size_t elect_take_bit(uint64_t *word)
 
 struct elect_l2adv { /* An L2Advertisement that selects the pool of the IP. */
         const uint64_t *selected_nodes; /* Bitmap of the nodes that match its nodeSelectors. */
-        const uint64_t *tainted_nodes; /* Bitmap of the nodes with a taint that it avoids. May be NULL. */
-        /* Score of each node from preferredNodeSelectors, or NULL if there are no preferences. Scores of
+        const uint64_t *tainted_nodes; /* Bitmap of the nodes with a taint that it avoids. May be nullptr. */
+        /* Score of each node from preferredNodeSelectors, or nullptr if there are no preferences. Scores of
          * nodes that are not in selected_nodes are ignored, and each node in it must have one. */
         const int64_t *scores;
 };
@@ -88,7 +88,8 @@ struct elect_input {
         const char *key;
         const struct elect_node *nodes;
         size_t n_nodes;
-        const struct elect_node *ip_owner; /* The element of `nodes` whose own address the IP is, or NULL. */
+        /* The element of `nodes` whose own address the IP is, or nullptr. */
+        const struct elect_node *ip_owner;
         const struct elect_claim *claims;
         size_t n_claims;
         /* Among candidates with the same score, these nodes come first, in this order; see spread.h. */

@@ -5,12 +5,13 @@
 #include "common/base/base.h"
 
 struct members {
-        /* Returns true if a live speaker is known on @node. If the callback is NULL, liveness is unknown:
+        /* Returns true if a live speaker is known on @node. If the callback is nullptr, liveness is unknown:
          * every Node in the API is a candidate, and Nodes that are not Ready are used only as a last resort.
          * Every node must then run a speaker. */
         bool (*is_alive)(void *ctx, const char *node);
         void *ctx;
-        /* Returns true if @node has a speaker, running or not. If the callback is NULL, every Node has one. */
+        /* Returns true if @node has a speaker, running or not. If the callback is nullptr, every Node has
+         * one. */
         bool (*has_speaker)(void *ctx, const char *node);
         void *has_speaker_ctx;
 };

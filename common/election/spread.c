@@ -118,7 +118,7 @@ static void rank_nodes(struct elect_node_result *results, const struct spread_me
         struct elect_result unused;
 
         if (pool)
-                claim_fill(&claim, m->service, true, pool, l2advs, NULL);
+                claim_fill(&claim, m->service, true, pool, l2advs, nullptr);
         claim.local_policy = false;
         elect_run(&unused, e, &in, results);
         for (size_t i = 0; i < in.n_nodes; i++)

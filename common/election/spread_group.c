@@ -19,9 +19,9 @@ struct spread_entry {
 
 const char *spread_group_name(const struct service *s)
 {
-        const char *name = s ? annotation_get(&s->meta, SPREAD_ANNOTATION) : NULL;
+        const char *name = s ? annotation_get(&s->meta, SPREAD_ANNOTATION) : nullptr;
 
-        return name && name[0] != '\0' ? name : NULL;
+        return name && name[0] != '\0' ? name : nullptr;
 }
 
 static bool is_valid_name(const char *name)
@@ -84,30 +84,30 @@ static int order_by_group(struct tree_node *a, struct tree_node *b)
         return c != 0 ? c : compare_age(x, y);
 }
 
-/* Returns the entry that represents the member @key, or NULL. */
+/* Returns the entry that represents the member @key, or nullptr. */
 static struct spread_entry *find_member(const struct spread_groups *g, const struct ip *key)
 {
         struct tree_node *n =
                 tree_at_least(&g->by_key, &(struct spread_entry){ .member.key = *key }, find_by_key);
-        struct spread_entry *e = n ? container_of(n, struct spread_entry, by_key) : NULL;
+        struct spread_entry *e = n ? container_of(n, struct spread_entry, by_key) : nullptr;
 
-        return e && ip_equal(&e->member.key, key) ? e : NULL;
+        return e && ip_equal(&e->member.key, key) ? e : nullptr;
 }
 
-/* Returns the next younger or older member of the same group, or NULL. */
+/* Returns the next younger or older member of the same group, or nullptr. */
 static const struct spread_entry *neighbor(const struct spread_entry *e, bool younger)
 {
         struct tree_node *n = younger ? tree_next(&e->by_group) : tree_prev(&e->by_group);
-        const struct spread_entry *other = n ? container_of(n, struct spread_entry, by_group) : NULL;
+        const struct spread_entry *other = n ? container_of(n, struct spread_entry, by_group) : nullptr;
 
-        return other && compare_group(e, other) == 0 ? other : NULL;
+        return other && compare_group(e, other) == 0 ? other : nullptr;
 }
 
 /* Adds or removes @e. Either may change which entry represents its key. */
 static void relink(struct spread_groups *g, struct spread_entry *e, bool add)
 {
         struct spread_entry *member = find_member(g, &e->member.key);
-        const struct tree_node *duplicate = NULL;
+        const struct tree_node *duplicate = nullptr;
 
         if (member)
                 tree_remove(&g->by_group, &member->by_group);
@@ -125,7 +125,8 @@ void spread_groups_update(
         struct spread_groups *g, const struct service *old, const struct service *now, const char *lb_class)
 {
         struct spread_entry wanted, *e;
-        struct tree_node *n = entry_init(&wanted, old) ? tree_find(&g->by_key, &wanted, find_by_key) : NULL;
+        struct tree_node *n =
+                entry_init(&wanted, old) ? tree_find(&g->by_key, &wanted, find_by_key) : nullptr;
 
         if (n) {
                 e = container_of(n, struct spread_entry, by_key);
@@ -166,7 +167,7 @@ void spread_groups_each_dependent(const struct spread_groups *g, const struct se
         void (*fn)(void *ctx, const struct spread_member *m), void *ctx)
 {
         struct spread_entry own;
-        const struct spread_entry *e = entry_init(&own, s) ? find_member(g, &own.member.key) : NULL;
+        const struct spread_entry *e = entry_init(&own, s) ? find_member(g, &own.member.key) : nullptr;
 
         for (size_t i = 0; e && i <= SPREAD_MEMBERS_MAX; i++, e = neighbor(e, true))
                 fn(ctx, &e->member);
@@ -175,7 +176,7 @@ void spread_groups_each_dependent(const struct spread_groups *g, const struct se
 const char *spread_groups_problem(const struct spread_groups *g, const struct service *s)
 {
         struct spread_entry own;
-        const struct spread_entry *e = entry_init(&own, s) ? find_member(g, &own.member.key) : NULL;
+        const struct spread_entry *e = entry_init(&own, s) ? find_member(g, &own.member.key) : nullptr;
         struct spread_group group;
 
         if (own.group && !is_valid_name(own.group))
@@ -186,5 +187,5 @@ const char *spread_groups_problem(const struct spread_groups *g, const struct se
                         "an older Service on the same IP is in another group. Give both the same group";
         if (e && !spread_groups_find(g, &own.member.key, &group))
                 return IGNORED "the group already has 16 older members. Use another group for this Service";
-        return NULL;
+        return nullptr;
 }

@@ -29,10 +29,10 @@ struct spread_group {
         size_t index; /* The position of the member that was looked up. */
 };
 
-/* Returns the value of the annotation, or NULL if it is absent or empty. */
+/* Returns the value of the annotation, or nullptr if it is absent or empty. */
 const char *spread_group_name(const struct service *s);
 
-/* Replaces @old with @now; either may be NULL. @now is borrowed until it is passed as @old. */
+/* Replaces @old with @now; either may be nullptr. @now is borrowed until it is passed as @old. */
 void spread_groups_update(
         struct spread_groups *g, const struct service *old, const struct service *now, const char *lb_class);
 void spread_groups_fini(struct spread_groups *g);
@@ -40,8 +40,8 @@ void spread_groups_fini(struct spread_groups *g);
 /* Finds the group of the member @key. Returns false if there is none, or if the group is full without it. */
 bool spread_groups_find(const struct spread_groups *g, const struct ip *key, struct spread_group *ret);
 /* Calls @fn for the members whose order may depend on @s: the member with its key, and the next
- * SPREAD_MEMBERS_MAX of that group. @s may be NULL. @fn must not update the index. */
+ * SPREAD_MEMBERS_MAX of that group. @s may be nullptr. @fn must not update the index. */
 void spread_groups_each_dependent(const struct spread_groups *g, const struct service *s,
         void (*fn)(void *ctx, const struct spread_member *m), void *ctx);
-/* Returns a static message that says why the annotation of @s has no effect, or NULL. */
+/* Returns a static message that says why the annotation of @s has no effect, or nullptr. */
 const char *spread_groups_problem(const struct spread_groups *g, const struct service *s);

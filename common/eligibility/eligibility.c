@@ -59,7 +59,7 @@ const char *eligibility_avoided_taint(const struct inventory_node *node, const s
         for (size_t i = 0; i < avoided->n; i++)
                 if (str_list_has(&node->taints, avoided->v[i]))
                         return avoided->v[i];
-        return NULL;
+        return nullptr;
 }
 
 size_t eligibility_pool_of(const struct inventory *inv, const bool *advertised, const struct ip *ip,
@@ -71,11 +71,11 @@ size_t eligibility_pool_of(const struct inventory *inv, const bool *advertised, 
 
         if (containing != SIZE_MAX && !is_node)
                 return containing;
-        while ((s = next(ctx)) != NULL) {
+        while ((s = next(ctx)) != nullptr) {
                 const char *name = annotation_get(&s->meta, "ip-allocated-from-pool");
                 size_t named = name ? inventory_invalid_pool(inv, name) : SIZE_MAX;
 
-                is_allocated |= name != NULL;
+                is_allocated |= name != nullptr;
                 invalid = MIN(invalid, named); /* Pick the oldest pool, so that all speakers agree. */
         }
         if (is_node && !is_allocated)

@@ -33,7 +33,7 @@ struct authz_cache_entry {
         unsigned char key[32];
         uint64_t expires_ms; /* Expiry time; 0 marks an unused entry. */
         bool allowed;
-        /* Token cache only: status.user of the TokenReview as JSON; NULL if the token is invalid. */
+        /* Token cache only: status.user of the TokenReview as JSON; nullptr if the token is invalid. */
         char *user;
 };
 
@@ -45,8 +45,8 @@ TAILQ_HEAD(authz_request_list, authz_request);
 
 struct authz_request {
         TAILQ_ENTRY(authz_request) link;
-        struct authz *a; /* NULL after authz_free(); the result is then discarded. */
-        void (*done)(void *ctx, enum authz_result result); /* NULL after authz_cancel(). */
+        struct authz *a; /* nullptr after authz_free(); the result is then discarded. */
+        void (*done)(void *ctx, enum authz_result result); /* nullptr after authz_cancel(). */
         void *ctx;
         bool is_pending; /* The check is in a->pending and counts towards PENDING_MAX. */
         /* Cache key: the hash of the token during the TokenReview, then the hash of the user, verb and path
@@ -75,7 +75,7 @@ static const struct authz_cache_entry *cache_get(
         for (size_t i = 0; i < CACHE_MAX; i++)
                 if (c->entries[i].expires_ms > now_ms && memcmp(c->entries[i].key, key, 32) == 0)
                         return &c->entries[i];
-        return NULL;
+        return nullptr;
 }
 
 /* Stores a result and takes ownership of @user. Replaces the existing entry for @key, or else the entry that
@@ -104,11 +104,11 @@ static void cache_put(struct authz_cache *c, const unsigned char key[static 32],
 static bool hash_strings(unsigned char ret[static 32], const char *const *parts, size_t n)
 {
         EVP_MD_CTX *md = EVP_MD_CTX_new();
-        bool ok = md && EVP_DigestInit_ex(md, EVP_sha256(), NULL) == 1;
+        bool ok = md && EVP_DigestInit_ex(md, EVP_sha256(), nullptr) == 1;
 
         for (size_t i = 0; i < n && ok; i++)
                 ok = EVP_DigestUpdate(md, parts[i], strlen(parts[i]) + 1) == 1;
-        ok = ok && EVP_DigestFinal_ex(md, ret, NULL) == 1;
+        ok = ok && EVP_DigestFinal_ex(md, ret, nullptr) == 1;
         EVP_MD_CTX_free(md);
         return ok;
 }
@@ -130,12 +130,12 @@ struct authz *authz_new(const struct authz_conf *conf)
 static struct authz_request *request_free(struct authz_request *req)
 {
         if (!req)
-                return NULL;
+                return nullptr;
         free(req->user);
         free(req->verb);
         free(req->path);
         free(req);
-        return NULL;
+        return nullptr;
 }
 DEFINE_CLEANUP(struct authz_request, request_free);
 
@@ -144,23 +144,23 @@ struct authz *authz_free(struct authz *a)
         struct authz_request *req;
 
         if (!a)
-                return NULL;
+                return nullptr;
         for (req = TAILQ_FIRST(&a->pending); req; req = TAILQ_NEXT(req, link))
-                req->a = NULL;
+                req->a = nullptr;
         cache_clear(&a->tokens);
         cache_clear(&a->permissions);
         free(a);
-        return NULL;
+        return nullptr;
 }
 
 void authz_cancel(struct authz_request *req)
 {
-        req->done = NULL;
+        req->done = nullptr;
 }
 
 static void finish(struct authz_request *req, enum authz_result result)
 {
-        void (*done)(void *ctx, enum authz_result result) = req->a ? req->done : NULL;
+        void (*done)(void *ctx, enum authz_result result) = req->a ? req->done : nullptr;
         void *ctx = req->ctx;
 
         assert(req->is_pending && result != AUTHZ_PENDING);
@@ -176,7 +176,7 @@ static void finish(struct authz_request *req, enum authz_result result)
 
 static void warn_failure(struct authz *a, const char *op, const char *reason)
 {
-        if (log_limit_ok(&a->warn_limit, now(a), WARN_INTERVAL_MS, NULL))
+        if (log_limit_ok(&a->warn_limit, now(a), WARN_INTERVAL_MS, nullptr))
                 log_warn(
                         "cannot authorize a metrics request, responding with 500; the service account must be "
                         "allowed to create TokenReviews and SubjectAccessReviews",
@@ -201,7 +201,7 @@ static enum authz_result post_review(struct authz_request *req, const char *path
 
         if (!req->is_pending && req->a->n_pending >= PENDING_MAX)
                 return AUTHZ_BUSY;
-        r = req->a->conf.send(req->a->conf.ctx, NULL, &call);
+        r = req->a->conf.send(req->a->conf.ctx, nullptr, &call);
         OPENSSL_cleanse(body->p, body->cap); /* The body may contain the token. */
         if (r == 0)
                 return AUTHZ_PENDING;
@@ -210,7 +210,7 @@ static enum authz_result post_review(struct authz_request *req, const char *path
 }
 
 /* Returns the "status" member of a review response; the member belongs to *@ret_tree, which the caller frees.
- * If the review failed, logs a warning and returns NULL. */
+ * If the review failed, logs a warning and returns nullptr. */
 static const cJSON *parse_review_status(
         struct authz_request *req, const char *op, cJSON **ret_tree, const struct kube_response *res)
 {
@@ -218,27 +218,27 @@ static const cJSON *parse_review_status(
 
         if (kube_response_code(res) < 0) {
                 warn_failure(req->a, op, *res->error ? res->error : err_name(kube_response_code(res)));
-                return NULL;
+                return nullptr;
         }
         if (json_parse(ret_tree, res->body, res->len) < 0 || json_obj(*ret_tree, "status", &status) < 0) {
                 warn_failure(req->a, op, "the response has no status");
-                return NULL;
+                return nullptr;
         }
         return status;
 }
 
 static enum authz_result cache_permission(struct authz *a, const unsigned char key[static 32], bool allowed)
 {
-        cache_put(&a->permissions, key, now(a) + (allowed ? ALLOW_TTL_MS : DENY_TTL_MS), allowed, NULL);
+        cache_put(&a->permissions, key, now(a) + (allowed ? ALLOW_TTL_MS : DENY_TTL_MS), allowed, nullptr);
         return allowed ? AUTHZ_ALLOWED : AUTHZ_DENIED;
 }
 
 static void on_access_review(void *ctx, const struct kube_response *res)
 {
-        CLEANUP(json_deletep) cJSON *tree = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
         enum authz_result result = AUTHZ_FAILED;
         struct authz_request *req = ctx;
-        const cJSON *status = req->a ? parse_review_status(req, "subjectaccessreviews", &tree, res) : NULL;
+        const cJSON *status = req->a ? parse_review_status(req, "subjectaccessreviews", &tree, res) : nullptr;
         bool allowed = false, denied = false;
 
         if (status) {
@@ -257,7 +257,7 @@ static bool build_access_review(struct buf *out, const struct authz_request *req
                 const char *from, *to;
         } members[] = { { "username", "user" }, { "uid", "uid" }, { "groups", "groups" },
                 { "extra", "extra" } };
-        CLEANUP(json_deletep) cJSON *user = NULL;
+        CLEANUP(json_deletep) cJSON *user = nullptr;
 
         if (json_parse(&user, req->user, strlen(req->user)) < 0)
                 return false;
@@ -265,7 +265,7 @@ static bool build_access_review(struct buf *out, const struct authz_request *req
                 "{\"apiVersion\":\"authorization.k8s.io/v1\",\"kind\":\"SubjectAccessReview\",\"spec\":{");
         for (size_t i = 0; i < ARRAY_LEN(members); i++) {
                 const cJSON *member = json_at(user, members[i].from);
-                CLEANUP(freep) char *text = member ? cJSON_PrintUnformatted(member) : NULL;
+                CLEANUP(freep) char *text = member ? cJSON_PrintUnformatted(member) : nullptr;
 
                 if (member)
                         buf_addf(out, "\"%s\":%s,", members[i].to, text);
@@ -297,7 +297,7 @@ static enum authz_result review_access(struct authz_request *req)
         return post_review(req, path, "subjectaccessreviews", &body, on_access_review);
 }
 
-/* Returns the JSON text of status.user, or NULL if the token is unauthenticated or anonymous. */
+/* Returns the JSON text of status.user, or nullptr if the token is unauthenticated or anonymous. */
 static char *serialize_user(const cJSON *status)
 {
         const char *name = json_str_at(status, "user.username", "");
@@ -305,15 +305,15 @@ static char *serialize_user(const cJSON *status)
 
         (void)json_bool(status, "authenticated", &authenticated);
         if (!authenticated || !*name || strcmp(name, "system:anonymous") == 0)
-                return NULL;
+                return nullptr;
         return cJSON_PrintUnformatted(json_at(status, "user"));
 }
 
 static void on_token_review(void *ctx, const struct kube_response *res)
 {
-        CLEANUP(json_deletep) cJSON *tree = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
         struct authz_request *req = ctx;
-        const cJSON *status = req->a ? parse_review_status(req, "tokenreviews", &tree, res) : NULL;
+        const cJSON *status = req->a ? parse_review_status(req, "tokenreviews", &tree, res) : nullptr;
         enum authz_result result = AUTHZ_FAILED;
 
         if (!status) {
@@ -321,8 +321,8 @@ static void on_token_review(void *ctx, const struct kube_response *res)
                 return;
         }
         req->user = serialize_user(status);
-        cache_put(&req->a->tokens, req->key, now(req->a) + TOKEN_TTL_MS, req->user != NULL,
-                req->user ? xstrdup(req->user) : NULL);
+        cache_put(&req->a->tokens, req->key, now(req->a) + TOKEN_TTL_MS, req->user != nullptr,
+                req->user ? xstrdup(req->user) : nullptr);
         if (!req->user)
                 result = AUTHZ_UNAUTHENTICATED;
         else if (req->done)
@@ -346,7 +346,7 @@ static enum authz_result review_token(struct authz_request *req, const char *tok
 enum authz_result authz_check(struct authz *a, struct authz_request **ret, const char *token,
         const char *verb, const char *path, void (*done)(void *ctx, enum authz_result result), void *ctx)
 {
-        CLEANUP(request_freep) struct authz_request *req = NULL;
+        CLEANUP(request_freep) struct authz_request *req = nullptr;
         const struct authz_cache_entry *cached;
         enum authz_result result;
 
@@ -359,7 +359,7 @@ enum authz_result authz_check(struct authz *a, struct authz_request **ret, const
         req->a = a;
         req->done = done;
         req->ctx = ctx;
-        req->user = cached ? xstrdup(cached->user) : NULL;
+        req->user = cached ? xstrdup(cached->user) : nullptr;
         req->verb = xstrdup(verb);
         req->path = xstrdup(path);
         result = cached ? review_access(req) : review_token(req, token);

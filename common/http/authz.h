@@ -33,7 +33,7 @@ struct authz_conf {
 
 struct authz *authz_new(const struct authz_conf *conf) MUST_CHECK;
 /* Frees @a. The done callbacks of pending checks are never called, but API requests that were already sent
- * still run to completion. Accepts NULL. */
+ * still run to completion. Accepts nullptr. */
 struct authz *authz_free(struct authz *a);
 DEFINE_CLEANUP(struct authz, authz_free);
 

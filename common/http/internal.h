@@ -49,7 +49,7 @@ struct http_server_request {
         struct http_server *s;
         uv_poll_t poll;
         int fd;
-        SSL *ssl; /* NULL for plain HTTP. */
+        SSL *ssl; /* nullptr for plain HTTP. */
         enum http_server_conn_state state;
         bool closing;
         bool running; /* conn_run() is on the call stack. */
@@ -92,9 +92,9 @@ struct http_server {
         struct closer closer;
         struct http_server_conn_list conns; /* The connection that has been idle longest comes first. */
         unsigned n_conns;
-        struct tlsctx_config *tls_config; /* NULL for plain HTTP. */
+        struct tlsctx_config *tls_config; /* nullptr for plain HTTP. */
         struct tlsctx_stamp stamp; /* Identifies the version of the certificate files in use. */
-        SSL_CTX *tls; /* NULL until a usable certificate has been loaded. */
+        SSL_CTX *tls; /* nullptr until a usable certificate has been loaded. */
         int64_t not_before, not_after; /* Validity period of the certificate in use, as Unix times. */
         struct buf tls_error; /* Why the certificate files cannot be used; empty if the files are in use. */
         const char *name;

@@ -57,7 +57,7 @@ static bool take_line(struct http_span *ret, char **p, char *end)
                 return false;
         *ret = (struct http_span){ *p, (size_t)(cr - *p) };
         *p = cr + 2;
-        return memchr(ret->p, '\n', ret->len) == NULL;
+        return memchr(ret->p, '\n', ret->len) == nullptr;
 }
 
 /* Parses the request target: origin form, absolute form or "*" (RFC 9112 section 3.2). */

@@ -21,7 +21,7 @@ struct http_head {
          * may be "*". */
         const char *path;
         const char *query; /* "" if there is no query. */
-        const char *bearer; /* Token from "Authorization: Bearer"; NULL if absent. */
+        const char *bearer; /* Token from "Authorization: Bearer"; nullptr if absent. */
         enum http_body body;
         uint64_t length; /* Content-Length, if body is HTTP_BODY_LENGTH. */
         bool keep_alive; /* The client wants to reuse the connection after this response. */
@@ -54,7 +54,7 @@ int http_chunks_read(struct http_chunks *c, struct buf *body, const char *bytes,
 bool http_chunks_done(const struct http_chunks *c);
 
 /* Appends the status line and header fields of a response whose body has @len bytes. @date is a Unix time.
- * @content_type may be NULL if there is no body. */
+ * @content_type may be nullptr if there is no body. */
 void http_response_head(
         struct buf *out, int status, const char *content_type, size_t len, bool keep_alive, int64_t date);
 /* Returns the reason phrase, such as "Not Found", or "" for a status that the server never sends. */

@@ -117,7 +117,7 @@ static bool is_idle(const struct http_server_request *c)
  * longest. Returns false if no connection can be evicted. */
 static bool evict_connection(struct http_server *s)
 {
-        struct http_server_request *c, *victim = NULL;
+        struct http_server_request *c, *victim = nullptr;
 
         for (c = TAILQ_FIRST(&s->conns); c; c = TAILQ_NEXT(c, link)) {
                 if (is_idle(c)) {
@@ -129,7 +129,7 @@ static bool evict_connection(struct http_server *s)
         }
         if (victim)
                 http_server_conn_close(victim, HTTP_DROP_EVICTED);
-        return victim != NULL;
+        return victim != nullptr;
 }
 
 static void accept_connection(struct http_server *s, int fd)
@@ -148,7 +148,7 @@ static void on_connection(uv_poll_t *h, int status, int events UNUSED)
         struct http_server *s = h->data;
 
         for (int i = 0; i < ACCEPT_BATCH && status == 0 && !s->closer.closing; i++) {
-                int fd = accept4(s->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
+                int fd = accept4(s->fd, nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK);
 
                 if (fd >= 0) {
                         accept_connection(s, fd);
@@ -225,7 +225,7 @@ static void apply_cert_check(struct http_server *s, struct http_server_cert_chec
         if (!s->tls && check->r == -ENOENT)
                 return; /* Files that do not exist yet were already logged at startup. */
         series_add(s->m_read_errors, 1);
-        if (log_limit_ok(&s->read_errors, uv_now(s->loop), 60000, NULL))
+        if (log_limit_ok(&s->read_errors, uv_now(s->loop), 60000, nullptr))
                 log_warn("cannot load the certificate, retrying", F_STR("listener", listener),
                         F_STR("error", buf_str(&check->error)));
 }
@@ -298,7 +298,7 @@ int http_server_set_tls(struct http_server *s, const struct http_server_tls *tls
 static struct http_server *http_server_free(struct http_server *s)
 {
         if (!s)
-                return NULL;
+                return nullptr;
         assert(!s->checking && s->n_conns == 0 && s->total_body == 0);
         if (s->fd >= 0)
                 (void)close(s->fd);
@@ -306,7 +306,7 @@ static struct http_server *http_server_free(struct http_server *s)
         tlsctx_config_unref(s->tls_config);
         buf_fini(&s->tls_error);
         free(s);
-        return NULL;
+        return nullptr;
 }
 DEFINE_CLEANUP(struct http_server, http_server_free);
 
@@ -332,7 +332,7 @@ static void register_metrics(struct http_server *s, struct metrics *reg, bool wi
                 [HTTP_DROP_TIMEOUT] = "timeout",
                 [HTTP_DROP_TLS] = "tls",
                 [HTTP_DROP_MALFORMED] = "malformed" };
-        struct metrics_family *f = NULL;
+        struct metrics_family *f = nullptr;
         const struct metric_def defs[] = {
                 { METRIC_COUNTER, "metallb_http_responses_total",
                         "HTTP responses sent by this process, by status code.", .labels = { "code" },
@@ -382,7 +382,7 @@ int http_server_new(
         s->max_total_body = conf->max_total_body;
         s->request_timeout_ms = conf->request_timeout_ms ? conf->request_timeout_ms : 10000;
         TAILQ_INIT(&s->conns);
-        register_metrics(s, conf->reg, conf->tls != NULL);
+        register_metrics(s, conf->reg, conf->tls != nullptr);
         if (conf->tls) {
                 r = http_server_load_tls(s, conf->tls, e);
                 if (r < 0)

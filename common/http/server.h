@@ -22,21 +22,21 @@
 struct http_server;
 struct http_server_request; /* A request that is waiting for its response. */
 
-struct http_server_tls { /* TLS settings. A NULL string means that the setting is not given. */
+struct http_server_tls { /* TLS settings. A null string means that the setting is not given. */
         /* Paths of PEM files. If the files are missing or invalid, the server starts serving once they are
          * fixed. */
         const char *cert_file, *key_file;
         const char *cert_pem, *key_pem; /* PEM text, as an alternative to the files. */
         int min_version; /* An OpenSSL constant such as TLS1_2_VERSION; 0 for the default. */
-        const char *ciphers; /* OpenSSL cipher list for TLS 1.2; NULL for the default. */
-        const char *groups; /* OpenSSL group list; NULL for the default. */
+        const char *ciphers; /* OpenSSL cipher list for TLS 1.2; nullptr for the default. */
+        const char *groups; /* OpenSSL group list; nullptr for the default. */
 };
 
 struct http_server_conf { /* Server settings. http_server_new() copies the struct. */
-        const char *address; /* Listen address; "" or NULL means all IPv4 and IPv6 addresses. */
+        const char *address; /* Listen address; "" or nullptr means all IPv4 and IPv6 addresses. */
         uint16_t port; /* 0 picks a free port; see http_server_port(). */
-        const struct http_server_tls *tls; /* NULL for plain HTTP. */
-        /* Static name of the certificate in logs and metrics. If NULL, the per-certificate metrics are not
+        const struct http_server_tls *tls; /* nullptr for plain HTTP. */
+        /* Static name of the certificate in logs and metrics. If nullptr, the per-certificate metrics are not
          * exported. */
         const char *name;
         unsigned max_connections; /* 0 selects the default of 256. */
@@ -58,7 +58,7 @@ struct http_server_conf { /* Server settings. http_server_new() copies the struc
         void (*on_request)(void *ctx, struct http_server_request *r);
         void (*on_abort)(void *ctx, struct http_server_request *r);
         void *ctx;
-        struct metrics *reg; /* Metrics registry; may be NULL. */
+        struct metrics *reg; /* Metrics registry; may be nullptr. */
 };
 
 /* Creates a server. Returns 0 once the server is listening. Otherwise returns a negative code with a message,
@@ -89,7 +89,7 @@ const char *http_server_method(const struct http_server_request *r);
 const char *http_server_path(const struct http_server_request *r);
 /* Returns the query string, or "" if there is none. */
 const char *http_server_query(const struct http_server_request *r);
-/* Returns the token from "Authorization: Bearer", or NULL if absent. */
+/* Returns the token from "Authorization: Bearer", or nullptr if absent. */
 const char *http_server_bearer(const struct http_server_request *r);
 const char *http_server_body(const struct http_server_request *r, size_t *ret_len);
 void http_server_set_user_data(struct http_server_request *r, void *user);

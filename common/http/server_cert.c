@@ -10,7 +10,7 @@
 enum http_server_cert_state http_server_cert_state(const struct http_server *s, struct buf *reason)
 {
         const char *name = s->name ? s->name : "TLS";
-        int64_t now = (int64_t)time(NULL);
+        int64_t now = (int64_t)time(nullptr);
 
         if (!s->tls_config)
                 return HTTP_SERVER_CERT_GOOD;

@@ -87,7 +87,7 @@ static void input_free(struct http_server_request *c)
         if (c->in)
                 OPENSSL_cleanse(c->in, IN_SIZE); /* The input may contain bearer tokens. */
         free(c->in);
-        c->in = NULL;
+        c->in = nullptr;
         c->in_len = c->head_len = c->in_pos = c->scanned = 0;
 }
 
@@ -137,7 +137,7 @@ void http_server_conn_close(struct http_server_request *c, int drop)
         TAILQ_REMOVE(&c->s->conns, c, link);
         c->s->n_conns--;
         SSL_free(c->ssl);
-        c->ssl = NULL;
+        c->ssl = nullptr;
         uv_close((uv_handle_t *)&c->poll, on_conn_closed);
 }
 
@@ -226,7 +226,7 @@ static void queue_response(
         (void)snprintf(code, sizeof(code), "%d", status);
         series_add(metrics_with(s->m_responses, code), 1);
         http_response_head(
-                &c->out, status, content_type, len + c->out_body.len, c->keep_alive, (int64_t)time(NULL));
+                &c->out, status, content_type, len + c->out_body.len, c->keep_alive, (int64_t)time(nullptr));
         if (c->is_head_method)
                 buf_fini(&c->out_body);
         else
@@ -448,7 +448,7 @@ static int next_request(struct http_server_request *c)
         assert(c->in_pos <= c->in_len);
         buf_fini(&c->out);
         body_free(c);
-        c->user_data = NULL;
+        c->user_data = nullptr;
         c->is_head_method = false;
         TAILQ_REMOVE(&c->s->conns, c, link);
         TAILQ_INSERT_TAIL(&c->s->conns, c, link);

@@ -123,7 +123,7 @@ static void on_health(void *ctx, struct http_server_request *r)
 
 static struct series *dropped_series_counter(struct metrics *reg)
 {
-        struct series *counter = NULL;
+        struct series *counter = nullptr;
         const struct metric_def def = { METRIC_COUNTER, "metallb_metrics_series_dropped_total",
                 "Updates that were dropped because their metric has too many series.", .series = &counter };
 
@@ -247,11 +247,11 @@ static int send_review(void *ctx, struct kube_request **ret, const struct kube_c
 static struct telemetry *telemetry_free(struct telemetry *t)
 {
         if (!t)
-                return NULL;
+                return nullptr;
         authz_free(t->authz);
         tlsopt_fini(&t->tls);
         free(t);
-        return NULL;
+        return nullptr;
 }
 
 static void destroy(void *object)
@@ -314,7 +314,7 @@ static int start_metrics_on_files(struct telemetry *t, const struct telemetry_co
 
 static int renew_self_signed(struct telemetry *t, struct err *e)
 {
-        CLEANUP(freep) char *cert = NULL, *key = NULL;
+        CLEANUP(freep) char *cert = nullptr, *key = nullptr;
         int r = tlsctx_self_signed(&cert, &key);
 
         if (r < 0)
@@ -348,15 +348,15 @@ static void on_cert_timer(uv_timer_t *timer)
 static void start_cert_timer(struct telemetry *t, const struct tlsopt *tls)
 {
         t->tls = (struct tlsopt){ .min_version = tls->min_version,
-                .ciphers = tls->ciphers ? xstrdup(tls->ciphers) : NULL,
-                .groups = tls->groups ? xstrdup(tls->groups) : NULL };
+                .ciphers = tls->ciphers ? xstrdup(tls->ciphers) : nullptr,
+                .groups = tls->groups ? xstrdup(tls->groups) : nullptr };
         (void)uv_timer_start(&t->cert_timer, on_cert_timer, CERT_CHECK_MS, CERT_CHECK_MS); /* Cannot fail. */
 }
 
 static int start_metrics_self_signed(
         struct telemetry *t, const struct telemetry_conf *conf, struct http_server_tls *tls, struct err *e)
 {
-        CLEANUP(freep) char *cert = NULL, *key = NULL;
+        CLEANUP(freep) char *cert = nullptr, *key = nullptr;
         int r = tlsctx_self_signed(&cert, &key);
 
         if (r < 0)
@@ -377,7 +377,7 @@ static int start_metrics(struct telemetry *t, const struct telemetry_conf *conf,
                 .groups = conf->tls->groups };
 
         if (conf->metrics_plain)
-                return start_metrics_server(t, conf, NULL, e);
+                return start_metrics_server(t, conf, nullptr, e);
         t->authz = authz_new(&ac);
         if (conf->cert_dir && *conf->cert_dir)
                 return start_metrics_on_files(t, conf, &tls, conf->cert_dir, e);
@@ -410,7 +410,7 @@ int telemetry_new(struct telemetry **ret, uv_loop_t *loop, const struct telemetr
         if (r == 0 && conf->metrics_port != 0)
                 r = start_metrics(t, conf, e);
         if (r < 0) {
-                telemetry_close(t, NULL, NULL);
+                telemetry_close(t, nullptr, nullptr);
                 return r;
         }
         *ret = t;

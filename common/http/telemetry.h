@@ -23,7 +23,7 @@ struct telemetry;
 /* telemetry_new() copies this struct. Everything that the struct points to stays owned by the caller and must
  * outlive the telemetry object, except health_address, cert_dir and tls. */
 struct telemetry_conf {
-        const char *health_address; /* "" or NULL means all addresses. */
+        const char *health_address; /* "" or nullptr means all addresses. */
         int health_port; /* 0 disables the health listener. */
         int metrics_port; /* Listens on all addresses; 0 disables the metrics listener. */
         bool metrics_plain; /* Serve metrics over plain HTTP, without authorization. */
@@ -31,14 +31,14 @@ struct telemetry_conf {
          * both files, and otherwise a self-signed certificate, which is replaced whenever it is not valid. */
         const char *cert_dir;
         const struct tlsopt *tls;
-        /* Liveness and readiness checks. A failing check appends an explanation to @reason. A NULL callback
-         * always passes. Liveness should fail only if a restart would help. */
+        /* Liveness and readiness checks. A failing check appends an explanation to @reason. A null
+         * callback always passes. Liveness should fail only if a restart would help. */
         bool (*is_alive)(void *ctx, struct buf *reason);
         bool (*is_ready)(void *ctx, struct buf *reason);
         void (*on_scrape)(void *ctx); /* Optional; called before each scrape to update gauges. */
         void *ctx;
         /* Sends the TokenReviews and SubjectAccessReviews: telemetry_kube_send, with the API client as
-         * @send_ctx. NULL if metrics_plain is set. */
+         * @send_ctx. nullptr if metrics_plain is set. */
         int (*send)(void *send_ctx, struct kube_request **ret, const struct kube_call *call);
         void *send_ctx;
         struct metrics *reg;

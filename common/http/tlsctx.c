@@ -27,7 +27,7 @@ struct tlsctx_config {
 
 static char *copy_optional(const char *text)
 {
-        return text ? xstrdup(text) : NULL;
+        return text ? xstrdup(text) : nullptr;
 }
 
 struct tlsctx_config *tlsctx_config_new(const struct http_server_tls *tls)
@@ -55,7 +55,7 @@ struct tlsctx_config *tlsctx_config_unref(struct tlsctx_config *config)
 {
         assert(!config || config->refs > 0);
         if (!config || --config->refs > 0)
-                return NULL;
+                return nullptr;
         if (config->key_pem)
                 OPENSSL_cleanse(config->key_pem, strlen(config->key_pem));
         free(config->cert_file);
@@ -65,7 +65,7 @@ struct tlsctx_config *tlsctx_config_unref(struct tlsctx_config *config)
         free(config->ciphers);
         free(config->groups);
         free(config);
-        return NULL;
+        return nullptr;
 }
 
 bool tlsctx_config_has_files(const struct tlsctx_config *config)
@@ -150,15 +150,15 @@ static BIO *text_bio(const char *text)
 static int use_chain(SSL_CTX *ctx, const char *pem, struct err *e)
 {
         CLEANUP(bio_freep) BIO *bio = text_bio(pem);
-        CLEANUP(x509_freep) X509 *leaf = NULL;
+        CLEANUP(x509_freep) X509 *leaf = nullptr;
         X509 *intermediate;
 
-        leaf = PEM_read_bio_X509(bio, NULL, no_passphrase, NULL);
+        leaf = PEM_read_bio_X509(bio, nullptr, no_passphrase, nullptr);
         if (!leaf)
                 return openssl_error(e, ERR_MALFORMED, "certificate");
         if (SSL_CTX_use_certificate(ctx, leaf) != 1)
                 return openssl_error(e, ERR_MALFORMED, "certificate");
-        while ((intermediate = PEM_read_bio_X509(bio, NULL, no_passphrase, NULL))) {
+        while ((intermediate = PEM_read_bio_X509(bio, nullptr, no_passphrase, nullptr))) {
                 if (SSL_CTX_add0_chain_cert(ctx, intermediate) != 1) {
                         X509_free(intermediate);
                         return openssl_error(e, ERR_MALFORMED, "certificate chain");
@@ -173,9 +173,9 @@ static int use_chain(SSL_CTX *ctx, const char *pem, struct err *e)
 static int use_key(SSL_CTX *ctx, const char *pem, struct err *e)
 {
         CLEANUP(bio_freep) BIO *bio = text_bio(pem);
-        CLEANUP(pkey_freep) EVP_PKEY *key = NULL;
+        CLEANUP(pkey_freep) EVP_PKEY *key = nullptr;
 
-        key = PEM_read_bio_PrivateKey(bio, NULL, no_passphrase, NULL);
+        key = PEM_read_bio_PrivateKey(bio, nullptr, no_passphrase, nullptr);
         if (!key)
                 return openssl_error(e, ERR_MALFORMED, "private key");
         if (SSL_CTX_use_PrivateKey(ctx, key) != 1 || SSL_CTX_check_private_key(ctx) != 1)
@@ -210,7 +210,7 @@ static int configure_context(SSL_CTX *ctx, const struct tlsctx_config *config, s
         SSL_CTX_set_mode(ctx,
                 SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ENABLE_PARTIAL_WRITE |
                         SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
-        SSL_CTX_set_alpn_select_cb(ctx, choose_alpn, NULL);
+        SSL_CTX_set_alpn_select_cb(ctx, choose_alpn, nullptr);
         if (config->min_version && SSL_CTX_set_min_proto_version(ctx, config->min_version) != 1)
                 return openssl_error(e, -EINVAL, "minimum TLS version");
         if (config->ciphers && SSL_CTX_set_cipher_list(ctx, config->ciphers) != 1)
@@ -230,7 +230,7 @@ static void buf_wipe(struct buf *b)
 int tlsctx_new(SSL_CTX **ret, const struct tlsctx_config *config, struct err *e)
 {
         CLEANUP(buf_wipe) struct buf cert = BUF_INIT, key = BUF_INIT;
-        CLEANUP(ctx_freep) SSL_CTX *ctx = NULL;
+        CLEANUP(ctx_freep) SSL_CTX *ctx = nullptr;
         bool has_files = tlsctx_config_has_files(config);
         int r = 0;
 
@@ -274,7 +274,7 @@ void tlsctx_validity(SSL_CTX *ctx, int64_t *ret_not_before, int64_t *ret_not_aft
 
 static bool add_extension(X509 *x, int nid, const char *value)
 {
-        X509_EXTENSION *ext = X509V3_EXT_conf_nid(NULL, NULL, nid, value);
+        X509_EXTENSION *ext = X509V3_EXT_conf_nid(nullptr, nullptr, nid, value);
         bool ok = ext && X509_add_ext(x, ext, -1) == 1;
 
         X509_EXTENSION_free(ext);
@@ -301,7 +301,7 @@ static bool fill_self_signed(X509 *x, EVP_PKEY *key)
         return X509_set_version(x, X509_VERSION_3) == 1 &&
                 ASN1_INTEGER_set_uint64(X509_get_serialNumber(x), serial >> 1 | 1) == 1 &&
                 X509_gmtime_adj(X509_getm_notBefore(x), -3600) &&
-                X509_time_adj_ex(X509_getm_notAfter(x), 3650, 0, NULL) && set_subject_and_issuer(x) &&
+                X509_time_adj_ex(X509_getm_notAfter(x), 3650, 0, nullptr) && set_subject_and_issuer(x) &&
                 X509_set_pubkey(x, key) == 1 &&
                 add_extension(x, NID_subject_alt_name, "DNS:localhost,IP:127.0.0.1,IP:::1") &&
                 add_extension(x, NID_basic_constraints, "critical,CA:TRUE") &&
@@ -324,7 +324,7 @@ int tlsctx_self_signed(char **ret_cert, char **ret_key)
 
         if (!key || !x || !cert_bio || !key_bio || !fill_self_signed(x, key) ||
                 PEM_write_bio_X509(cert_bio, x) != 1 ||
-                PEM_write_bio_PrivateKey(key_bio, key, NULL, NULL, 0, NULL, NULL) != 1) {
+                PEM_write_bio_PrivateKey(key_bio, key, nullptr, nullptr, 0, nullptr, nullptr) != 1) {
                 ERR_clear_error();
                 return -EIO;
         }

@@ -15,7 +15,7 @@ struct tlsctx_config;
 
 struct tlsctx_config *tlsctx_config_new(const struct http_server_tls *tls);
 struct tlsctx_config *tlsctx_config_ref(struct tlsctx_config *config);
-/* Accepts NULL. Always returns NULL. */
+/* Accepts nullptr. Always returns nullptr. */
 struct tlsctx_config *tlsctx_config_unref(struct tlsctx_config *config);
 bool tlsctx_config_has_files(const struct tlsctx_config *config);
 

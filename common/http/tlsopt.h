@@ -6,10 +6,10 @@
 
 struct tlsopt { /* The settings, in the form that struct http_server_tls expects. */
         int min_version; /* An OpenSSL constant such as TLS1_3_VERSION. */
-        char *ciphers; /* OpenSSL cipher list for TLS 1.2 and below; NULL for the default. */
-        char *groups; /* OpenSSL group list; NULL for the default. */
-        /* The requested suites and curves that a server cannot use with this OpenSSL, for a warning; NULL if
-         * there are none. */
+        char *ciphers; /* OpenSSL cipher list for TLS 1.2 and below; nullptr for the default. */
+        char *groups; /* OpenSSL group list; nullptr for the default. */
+        /* The requested suites and curves that a server cannot use with this OpenSSL, for a warning; nullptr
+         * if there are none. */
         char *skipped;
 };
 

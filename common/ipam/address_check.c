@@ -13,8 +13,9 @@ static enum ipam_reason check_reserved_on_request(
         return ipam_pool_reserves(p, ip) ? IPAM_RESERVED_BY_POOL : 0;
 }
 
-/* The delay protects others from the clients of the last owners, so it does not apply to those. Services that shared the
- * address have left it one by one. With a reclaim, the user prefers the clients of an earlier owner. @alloc may be NULL. */
+/* The delay protects others from the clients of the last owners, so it does not apply to those. Services that
+ * shared the address have left it one by one. With a reclaim, the user prefers the clients of an earlier
+ * owner. @alloc may be nullptr. */
 static bool is_in_reuse_delay(
         const struct ipam_alloc *alloc, const struct ipam_svc *s, const struct request *q)
 {
@@ -26,14 +27,15 @@ static bool is_in_reuse_delay(
         return is_delayed && !has_shared_it && alloc->last_owner_hash != fnv_text(FNV_BASIS, q->key);
 }
 
-/* Checks whether a Service that does not own the address of @to may get it. @alloc is its allocation, or NULL. */
+/* Checks whether a Service that does not own the address of @to may get it. @alloc is its allocation, or
+ * nullptr. */
 static enum ipam_reason check_new_address(const struct ipam *m, const struct ipam_svc *s,
         const struct request *q, const struct ipam_target *to, const struct ipam_alloc *alloc,
         struct ipam_rejection *rejection)
 {
         const struct ipam_reservation *reservation =
                 ipam_reserved_for_ports(m, &to->ip, q->key, q->ports, q->n_ports);
-        const struct ipam_svc *blocker = NULL;
+        const struct ipam_svc *blocker = nullptr;
         enum ipam_reason reason;
 
         if (to->pool->error)
@@ -64,7 +66,7 @@ enum ipam_reason ipam_check_address(const struct ipam *m, struct ipam_svc *s, co
 {
         const struct ipam_range *r = ipam_range_at(m, ip);
         struct ipam_alloc *alloc = ipam_alloc_find(m, ip);
-        bool is_owner = ipam_svc_slot_for(s, alloc) != NULL;
+        bool is_owner = ipam_svc_slot_for(s, alloc) != nullptr;
 
         *rejection = (struct ipam_rejection){ .ip = *ip };
         *to = (struct ipam_target){ .ip = *ip };

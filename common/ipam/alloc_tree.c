@@ -15,7 +15,7 @@ struct ipam_alloc *ipam_alloc_find(const struct ipam *m, const struct ip *ip)
                         return alloc;
                 n = n->child[c > 0];
         }
-        return NULL;
+        return nullptr;
 }
 
 /* Links @alloc directly after the last inserted allocation if it belongs there, and returns false otherwise.
@@ -40,7 +40,7 @@ static bool alloc_insert_at_hint(struct ipam *m, struct ipam_alloc *alloc)
 /* The address of @alloc must not be in the tree yet. */
 void ipam_alloc_insert(struct ipam *m, struct ipam_alloc *alloc)
 {
-        struct tree_node *parent = NULL, *next;
+        struct tree_node *parent = nullptr, *next;
         int child = 0;
 
         if (alloc_insert_at_hint(m, alloc))
@@ -54,14 +54,14 @@ void ipam_alloc_insert(struct ipam *m, struct ipam_alloc *alloc)
         /* If the address already had an allocation, that one would be the successor. */
         assert(!next || ipam_ip_cmp(&alloc->ip, &container_of(next, struct ipam_alloc, by_ip)->ip) < 0);
         m->last_inserted = alloc;
-        m->after_last_inserted = next ? container_of(next, struct ipam_alloc, by_ip) : NULL;
+        m->after_last_inserted = next ? container_of(next, struct ipam_alloc, by_ip) : nullptr;
 }
 
 void ipam_alloc_unlink(struct ipam *m, struct ipam_alloc *alloc)
 {
         assert(!alloc->owners && !alloc->group);
         if (m->last_inserted == alloc || m->after_last_inserted == alloc)
-                m->last_inserted = NULL;
+                m->last_inserted = nullptr;
         tree_remove(&m->allocs, &alloc->by_ip);
 }
 
@@ -69,8 +69,8 @@ const char *ipam_other_owner(const struct ipam *m, const struct ip *ip, const ch
 {
         const struct ipam_alloc *alloc = ipam_alloc_find(m, ip);
 
-        for (const struct ipam_slot *slot = alloc ? alloc->owners : NULL; slot; slot = slot->next)
+        for (const struct ipam_slot *slot = alloc ? alloc->owners : nullptr; slot; slot = slot->next)
                 if (strcmp(slot->svc->key, self) != 0)
                         return slot->svc->key;
-        return NULL;
+        return nullptr;
 }

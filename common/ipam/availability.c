@@ -46,7 +46,7 @@ bool ipam_own_external_ip(
 {
         const struct ipam_reservation *reservation = ipam_reservation_find(m, IPAM_KIND_EXTERNAL_IP, s->key);
 
-        for (const struct ipam_reserved_ip *x = reservation ? reservation->ips : NULL; x; x = x->next)
+        for (const struct ipam_reserved_ip *x = reservation ? reservation->ips : nullptr; x; x = x->next)
                 if (ipam_family_index(x->ip.family) == f && ipam_available_from_pool(m, s, p, &x->ip)) {
                         *ret = x->ip;
                         return true;

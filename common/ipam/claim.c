@@ -9,19 +9,20 @@ static struct ipam_pool *first_invalid_pool(const struct ipam *m)
         for (size_t i = 0; i < m->n_pools; i++)
                 if (m->by_name[i]->error)
                         return m->by_name[i];
-        return NULL;
+        return nullptr;
 }
 
-/* Returns the pool that the Service's ip-allocated-from-pool annotation names if it is invalid, or NULL. */
+/* Returns the pool that the Service's ip-allocated-from-pool annotation names if it is invalid, or
+ * nullptr. */
 static struct ipam_pool *annotated_invalid_pool(const struct ipam *m, const struct request *q)
 {
-        struct ipam_pool *p = *q->current_pool ? ipam_pool_find(m, q->current_pool) : NULL;
+        struct ipam_pool *p = *q->current_pool ? ipam_pool_find(m, q->current_pool) : nullptr;
 
-        return p && p->error ? p : NULL;
+        return p && p->error ? p : nullptr;
 }
 
-/* Returns the invalid pool under which the Service may keep @ip, or NULL. The Service's annotation names only
- * the pool of its first address. */
+/* Returns the invalid pool under which the Service may keep @ip, or nullptr. The Service's annotation names
+ * only the pool of its first address. */
 static struct ipam_pool *invalid_pool_for(
         const struct ipam *m, const struct ipam_svc *s, const struct request *q, const struct ip *ip)
 {
@@ -37,7 +38,7 @@ static struct ipam_pool *invalid_pool_for(
                 return annotated;
         /* After a restart, the ranges that an invalid pool had while it was valid are unknown, and the
  * annotation does not name the pool of the second address. Assume any invalid pool in that case. */
-        return is_pair_after_restart ? first_invalid_pool(m) : NULL;
+        return is_pair_after_restart ? first_invalid_pool(m) : nullptr;
 }
 
 /* True if @ip is a node's address that another load balancer may have written into the status. */
@@ -55,7 +56,7 @@ static enum ipam_reason check_claim(struct ipam *m, struct ipam_svc *s, const st
 {
         const struct ipam_range *r = ipam_range_at(m, ip);
         struct ipam_alloc *alloc = ipam_alloc_find(m, ip);
-        const struct ipam_svc *blocker = NULL;
+        const struct ipam_svc *blocker = nullptr;
         enum ipam_reason reason = 0;
 
         for (size_t i = 0; alloc && i < q->n_current; i++)
@@ -96,7 +97,7 @@ static bool claim_orphan(
         const struct ipam_svc *blocker;
         struct ipam_orphan_pool *orphan;
         uint32_t port;
-        const bool is_taken = alloc && ipam_share_check_request(m, alloc, NULL, q, &blocker, &port) &&
+        const bool is_taken = alloc && ipam_share_check_request(m, alloc, nullptr, q, &blocker, &port) &&
                 port != REQUEST_PORT_UNREAD;
         const bool may_keep = m->conf.orphan_grace_ms > 0 && *q->current_pool && !is_taken;
 

@@ -26,8 +26,8 @@ static void parse_suffix(struct conflict_entry *e, const char *text)
                 return;
         if (sscanf(text, " (boot %8[0-9a-f], %19[0-9] ms)", boot, ms) != 2)
                 return;
-        e->at.boot_id = (uint32_t)strtoul(boot, NULL, 16);
-        e->at.monotonic_ms = strtoull(ms, NULL, 10);
+        e->at.boot_id = (uint32_t)strtoul(boot, nullptr, 16);
+        e->at.monotonic_ms = strtoull(ms, nullptr, 10);
 }
 
 static bool parse_entry(struct conflict_entry *e, const char *text)
@@ -99,7 +99,7 @@ static bool is_new(const struct conflict_entry *e, const struct conflict_time *n
                 is_recent(e, NEW_WALL_S, now->wall_s);
 }
 
-/* Returns why no further address is tried after the host e->mac has answered for e->ip, or NULL. */
+/* Returns why no further address is tried after the host e->mac has answered for e->ip, or nullptr. */
 static const char *reason_to_stop(const struct conflict_history *h, const struct conflict_entry *e)
 {
         unsigned n_tries = 1, n_same = 1;
@@ -115,7 +115,7 @@ static const char *reason_to_stop(const struct conflict_history *h, const struct
                        "another cluster. Turn off proxy ARP on it, or give each cluster its own range";
         return n_tries >= CONFLICT_TRIES
                 ? "all 8 addresses that were tried are in use. Move the pool to a range that DHCP and other hosts do not use"
-                : NULL;
+                : nullptr;
 }
 
 const char *conflict_describe(
@@ -139,7 +139,7 @@ const char *conflict_describe(
                        : "no other address was free. Add a range to the pool, and recreate the Service");
 }
 
-/* Returns the report of a conflict about the IP of the "assigned" entry @e, or NULL. A report from before
+/* Returns the report of a conflict about the IP of the "assigned" entry @e, or nullptr. A report from before
  * the assignment is about an earlier owner of the IP, and may be out of date. A conflict that began well
  * after the Service was announced comes from a restarted speaker, which does not know that the IP worked. */
 static const struct conflict_report *find_report(
@@ -148,7 +148,7 @@ static const struct conflict_report *find_report(
         int64_t latest_s = INT64_MAX;
 
         if (!evidence || q->n_ips > 0 || *q->share_key)
-                return NULL;
+                return nullptr;
         if (evidence->is_announced)
                 latest_s = MAX(evidence->announced_s, e->at.wall_s) + SAME_PROBE_S;
         for (size_t i = 0; i < evidence->n_reports; i++)
@@ -156,7 +156,7 @@ static const struct conflict_report *find_report(
                         evidence->reports[i].since_s >= e->at.wall_s - CONFLICT_SKEW_S &&
                         evidence->reports[i].since_s <= latest_s)
                         return &evidence->reports[i];
-        return NULL;
+        return nullptr;
 }
 
 /* True if the IP of the "assigned" entry @e must count as having been announced. Announcements are reported
@@ -183,7 +183,7 @@ static const struct conflict_entry *find_entry(const struct conflict_history *h,
         for (const struct conflict_entry *e = h->v; e < h->v + h->n; e++)
                 if (ip_equal(&e->ip, ip))
                         return e;
-        return NULL;
+        return nullptr;
 }
 
 /* Appends an entry for a new IP. The status is written anyway, so expired entries are dropped now. */

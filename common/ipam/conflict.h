@@ -91,6 +91,6 @@ bool conflict_must_follow_status(const struct conflict_history *h, const struct 
         const struct request *q, const struct conflict_time *now);
 
 /* Replaces the IPs of the Service @q that qualify, and brings its history @h up to date. Call it after
- * ipam_allocate() has succeeded. @evidence is NULL while the speakers' reports are unknown. */
+ * ipam_allocate() has succeeded. @evidence is nullptr while the speakers' reports are unknown. */
 void conflict_resolve(struct conflict_history *h, struct ipam *m, const struct request *q,
         const struct conflict_evidence *evidence, const struct conflict_time *now);

@@ -21,7 +21,7 @@ struct tree_node *ipam_former_search(const struct ipam *m, const struct ip *ip)
 
 bool ipam_is_former(const struct ipam *m, const struct ip *ip)
 {
-        return tree_find(&m->formers, ip, ip_key_cmp) != NULL;
+        return tree_find(&m->formers, ip, ip_key_cmp) != nullptr;
 }
 
 const struct ipam_former *ipam_former_of_family(const struct ipam_former *from, size_t f)
@@ -33,7 +33,7 @@ const struct ipam_former *ipam_former_of_family(const struct ipam_former *from, 
 
 bool ipam_svc_remembers(const struct ipam_svc *s, const struct ip *ip)
 {
-        for (const struct ipam_former *x = s ? s->formers : NULL; x; x = x->next)
+        for (const struct ipam_former *x = s ? s->formers : nullptr; x; x = x->next)
                 if (ip_equal(&x->loss.ip, ip))
                         return true;
         return false;

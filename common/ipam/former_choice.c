@@ -40,7 +40,7 @@ unsigned ipam_former_cost(
         const struct ipam *m, const struct ipam_svc *s, const struct ipam_target *to, bool is_shared)
 {
         const size_t f = ipam_family_index(to->ip.family);
-        const struct ipam_former *last = ipam_former_of_family(s ? s->formers : NULL, f);
+        const struct ipam_former *last = ipam_former_of_family(s ? s->formers : nullptr, f);
         const bool is_in_last_pool = last && last->pool_hash == ipam_pool_name_hash(to->pool->spec->name);
         const bool spoils_return_of_other = !is_shared && ipam_is_former(m, &to->ip);
         unsigned position = IPAM_COST_OWN;

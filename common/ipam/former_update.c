@@ -9,12 +9,12 @@
 #include "common/ipam/conditions/condition_ips.h"
 #include "common/ipam/internal.h"
 
-/* Returns the pool of @ip, or NULL if @ip was not free. */
+/* Returns the pool of @ip, or nullptr if @ip was not free. */
 static struct ipam_pool *take_if_free(struct ipam *m, const struct ip *ip)
 {
         const struct ipam_range *r = ipam_range_at(m, ip);
 
-        return r && ipam_free_ranges_take(m, r->pool, ip) ? r->pool : NULL;
+        return r && ipam_free_ranges_take(m, r->pool, ip) ? r->pool : nullptr;
 }
 
 static void insert_first(struct ipam *m, struct ipam_svc *s, const struct ipam_former *from)

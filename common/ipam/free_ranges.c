@@ -120,7 +120,7 @@ static struct blocked_iter blocked_iter_start(
         return b;
 }
 
-/* Returns @ip if it is of @family and below @lowest, and otherwise @lowest. Either may be NULL. */
+/* Returns @ip if it is of @family and below @lowest, and otherwise @lowest. Either may be nullptr. */
 static const struct ip *lower_of(enum ip_family family, const struct ip *lowest, const struct ip *ip)
 {
         if (!ip || ip->family != family)
@@ -132,11 +132,12 @@ static const struct ip *lower_of(enum ip_family family, const struct ip *lowest,
  * this family is left. */
 static bool blocked_iter_next(struct blocked_iter *b, struct ipam_bounds *ret)
 {
-        const struct ip *allocated = b->alloc ? &container_of(b->alloc, struct ipam_alloc, by_ip)->ip : NULL;
-        const struct ip *node = b->i_node < b->n_nodes ? &b->nodes[b->i_node] : NULL;
+        const struct ip *allocated =
+                b->alloc ? &container_of(b->alloc, struct ipam_alloc, by_ip)->ip : nullptr;
+        const struct ip *node = b->i_node < b->n_nodes ? &b->nodes[b->i_node] : nullptr;
         const struct ip *reserved_ip =
-                b->reserved_ip ? &container_of(b->reserved_ip, struct ipam_reserved_ip, by_ip)->ip : NULL;
-        const struct ip *lowest = lower_of(b->family, NULL, allocated);
+                b->reserved_ip ? &container_of(b->reserved_ip, struct ipam_reserved_ip, by_ip)->ip : nullptr;
+        const struct ip *lowest = lower_of(b->family, nullptr, allocated);
 
         lowest = lower_of(b->family, lowest, node);
         lowest = lower_of(b->family, lowest, reserved_ip);
@@ -257,14 +258,14 @@ bool ipam_free_ranges_last(const struct ipam_pool *p, size_t f, struct ip *ret)
         return ipam_free_ranges_first(p, f, ret);
 }
 
-/* Returns the free range with this @order that contains @ip, or NULL. */
+/* Returns the free range with this @order that contains @ip, or nullptr. */
 static struct ipam_free_range *free_range_at(const struct ipam_pool *p, uint32_t order, const struct ip *ip)
 {
         struct free_range_key k = { order, ipam_ip_to_u128(ip) };
         struct tree_node *n = tree_at_most(&p->free[ipam_family_index(ip->family)], &k, free_range_key_cmp);
-        struct ipam_free_range *range = n ? container_of(n, struct ipam_free_range, node) : NULL;
+        struct ipam_free_range *range = n ? container_of(n, struct ipam_free_range, node) : nullptr;
 
-        return range && range->order == k.order && ipam_u128_cmp(k.at, range->last) <= 0 ? range : NULL;
+        return range && range->order == k.order && ipam_u128_cmp(k.at, range->last) <= 0 ? range : nullptr;
 }
 
 /* Removes the first address of @range. The tree order stays valid, because the start only moves within the
@@ -345,7 +346,7 @@ static void put(struct ipam_pool *p, uint32_t order, const struct ip *ip)
         p->n_free[f] = ipam_u128_add_sat(p->n_free[f], ipam_u128_of(1)); /* ::/0 has 2^128 addresses. */
         range = insert_range(p, f, order, at, at);
         n = tree_prev(&range->node);
-        low = n ? container_of(n, struct ipam_free_range, node) : NULL;
+        low = n ? container_of(n, struct ipam_free_range, node) : nullptr;
         if (low && low->order == range->order && are_adjacent(p->spec, ip->family, low->last, range->first)) {
                 tree_remove(&p->free[f], &range->node);
                 free(range);
@@ -353,7 +354,7 @@ static void put(struct ipam_pool *p, uint32_t order, const struct ip *ip)
                 range = low;
         }
         n = tree_next(&range->node);
-        high = n ? container_of(n, struct ipam_free_range, node) : NULL;
+        high = n ? container_of(n, struct ipam_free_range, node) : nullptr;
         if (high && high->order == range->order &&
                 are_adjacent(p->spec, ip->family, range->last, high->first)) {
                 tree_remove(&p->free[f], &high->node);

@@ -21,7 +21,7 @@ struct ipam *ipam_new(const struct ipam_conf *conf)
 struct ipam *ipam_free(struct ipam *m)
 {
         if (!m)
-                return NULL;
+                return nullptr;
         ipam_reset(m);
         ipam_pools_clear(m);
         free(m->nodes);
@@ -30,7 +30,7 @@ struct ipam *ipam_free(struct ipam *m)
         free(m->buckets);
         free(m->swapped);
         free(m);
-        return NULL;
+        return nullptr;
 }
 
 void ipam_reset(struct ipam *m)

@@ -31,7 +31,7 @@
  *                                        when a Service uses addresses that are not allocated to it
  *   ipam_release()                       when a Service is deleted
  *   ipam_release_and_remember()          when a Service is not of type LoadBalancer
- *   ipam_next_runnable() until NULL      after each call above: the Services to plan again
+ *   ipam_next_runnable() until nullptr      after each call above: the Services to plan again
  *   ipam_tick() at ipam_deadline()       for the delays in ipam_conf, and for ipam_set_aside()
  *   ipam_reset()                         before claiming again, if another instance led in between
  *
@@ -48,30 +48,35 @@
  *   PreferDualStack takes the addresses that a pinned pool offers before it considers unpinned pools, and
  *   accepts a single family (the primary family first) rather than none. It then gains the other family only
  *   from the same pool, unless that replaces a lost address.
- * - Two new addresses have the order of the request, or else of the cluster IPs. The first address in the status stays
- *   the first for as long as the Service has it.
+ * - Two new addresses have the order of the request, or else of the cluster IPs. The first address in the
+ *   status stays the first for as long as the Service has it.
  * - Services can share an address if they have the same non-empty sharing key, the same backend key and no
  *   port in common. The sole owner of an address may change its keys and ports freely.
- * - A Service that lacks a family and requests no address gets its recorded address (request.recorded), if automatic
- *   selection could give it that address now, whatever the pool's priority. If it cannot, it is served as usual. A
- *   Service that arrived without a status first waits until the restore has ended, see ipam_conf.orphan_grace_ms. It then
- *   takes the last free address of a pool instead of the first.
- * - While a Service exists, it remembers the last FORMER_IPS_PER_FAMILY addresses of each family that it has had, except
- *   those that it lost because they were set aside. It gives up an address for a former one only in a reclaim,
- *   which acts as a request for addresses and ignores the reuse delay (see conditions/reclaim_request.h).
- * - Former addresses only break ties: they change neither the priority of the chosen pool nor whether the address is
- *   shared. Among equal addresses, a Service gets its own most recent one, else one of the pool that it was in, else
- *   any other, and last the former address of another Service. A request gets that at once.
- * - A Service may be given its former address while that is about to leave another status. It then waits for the update.
- * - A Service that has been pending since it lost an address gets the most recent former one that automatic selection
- *   could give it, whatever the pool's priority. If that address is also its recorded one, the pool needs no autoAssign.
+ * - A Service that lacks a family and requests no address gets its recorded address (request.recorded), if
+ *   automatic selection could give it that address now, whatever the pool's priority. If it cannot, it is
+ *   served as usual. A Service that arrived without a status first waits until the restore has ended, see
+ *   ipam_conf.orphan_grace_ms. It then takes the last free address of a pool instead of the first.
+ * - While a Service exists, it remembers the last FORMER_IPS_PER_FAMILY addresses of each family that it has
+ *   had, except those that it lost because they were set aside. It gives up an address for a former one only
+ *   in a reclaim, which acts as a request for addresses and ignores the reuse delay (see
+ *   conditions/reclaim_request.h).
+ * - Former addresses only break ties: they change neither the priority of the chosen pool nor whether the
+ *   address is shared. Among equal addresses, a Service gets its own most recent one, else one of the pool
+ *   that it was in, else any other, and last the former address of another Service. A request gets that at
+ *   once.
+ * - A Service may be given its former address while that is about to leave another status. It then waits for
+ *   the update.
+ * - A Service that has been pending since it lost an address gets the most recent former one that automatic
+ *   selection could give it, whatever the pool's priority. If that address is also its recorded one, the pool
+ *   needs no autoAssign.
  * - A node address is allocated only to a Service that requests that address, unless its pool has nothing but
- *   node addresses of that family. Automatic selection takes a family from such a pool only if no other pool has it.
- * - The first address of a node's IPv6 subnet is allocated only to a Service that requests it or has had it. It is the
- *   Subnet-Router anycast address (RFC 4291, section 2.6.1).
+ *   node addresses of that family. Automatic selection takes a family from such a pool only if no other pool
+ *   has it.
+ * - The first address of a node's IPv6 subnet is allocated only to a Service that requests it or has had it.
+ *   It is the Subnet-Router anycast address (RFC 4291, section 2.6.1).
  * - Addresses reserved by the pool, and addresses in their reuse delay, are never allocated, even on request.
- *   An existing owner keeps such an address, and the Services that last owned an address in its reuse delay may
- *   have it again.
+ *   An existing owner keeps such an address, and the Services that last owned an address in its reuse delay
+ *   may have it again.
  * - A Service that requests specific addresses keeps its current addresses until the requested ones are
  *   available. Services that request each other's addresses swap them.
  * - Pools must not overlap. Of two overlapping pools, the newer one (by creation time, then name) is invalid.
@@ -134,10 +139,10 @@ struct ipam_counts {
 
 struct ipam_pool_info {
         const char *name; /* Valid until the next ipam_set_pools(). */
-        /* Why the pool is invalid (for an overlap, the message names the other pool); NULL if the pool is
+        /* Why the pool is invalid (for an overlap, the message names the other pool); nullptr if the pool is
          * valid. */
         const char *error;
-        const char *overlaps_with; /* Name of the pool that this pool overlaps, or NULL. */
+        const char *overlaps_with; /* Name of the pool that this pool overlaps, or nullptr. */
         bool auto_assign;
         bool has_only_node_ips[2]; /* By family. */
         struct ipam_counts counts;
@@ -152,7 +157,8 @@ bool ipam_uses_namespace_selectors(const struct ipam *m);
  * pool. */
 bool ipam_pool_at(const struct ipam *m, size_t i, struct ipam_pool_info *ret);
 bool ipam_pool_get(const struct ipam *m, const char *name, struct ipam_pool_info *ret);
-/* True if the pool @name, which must exist, is valid and allows the namespace @ns. @labels is NULL if unknown. */
+/* True if the pool @name, which must exist, is valid and allows the namespace @ns. @labels is nullptr if
+ * unknown. */
 bool ipam_pool_allows_namespace(
         const struct ipam *m, const char *name, const char *ns, const struct kv_list *labels);
 
@@ -245,7 +251,7 @@ const char *ipam_format_rejections(const struct ipam_rejection_list *list, char 
  * "other". */
 const char *ipam_rejection_label(const struct ipam_rejection_list *list);
 /* Returns a static sentence, without a final period, that says how to resolve the first rejection, which is
- * the one closest to success. Returns NULL if the list is empty or the rejection ends within moments. */
+ * the one closest to success. Returns nullptr if the list is empty or the rejection ends within moments. */
 const char *ipam_rejection_fix(const struct ipam_rejection_list *list);
 /* Likewise, for a pool without a free address. */
 const char *ipam_full_pool_fix(const struct ipam_rejection_list *list);
@@ -284,7 +290,7 @@ struct former_ips ipam_get_former_ips(const struct ipam *m, const char *key);
  *   names that pool.
  * - A Service that was not registered yet keeps an address outside all pools for conf.orphan_grace_ms if its
  *   annotation names the pool that the address came from.
- * @rejections (may be NULL) receives one entry per lost address. Returns the number of addresses kept. */
+ * @rejections (may be nullptr) receives one entry per lost address. Returns the number of addresses kept. */
 size_t ipam_claim(struct ipam *m, const struct request *q, const struct ip *ips, size_t n, uint64_t now_ms,
         struct ipam_rejection_list *rejections);
 
@@ -329,9 +335,9 @@ bool ipam_replace(struct ipam *m, const struct request *q, const struct ip *ip, 
 #define IPAM_SWAP_MAX 32
 
 /* If ipam_allocate() finds that Services request each other's addresses, it swaps the addresses in one step.
- * Call this function until NULL directly afterwards to get the keys of these Services: the addresses in their
- * statuses no longer belong to them. ipam_next_runnable() also returns the other members of the swap. The key
- * is valid until the allocator next changes. */
+ * Call this function until nullptr directly afterwards to get the keys of these Services: the addresses in
+ * their statuses no longer belong to them. ipam_next_runnable() also returns the other members of the swap.
+ * The key is valid until the allocator next changes. */
 const char *ipam_next_swapped(struct ipam *m);
 /* After a swap the statuses must be written one at a time, because no address may appear in two statuses.
  * Every member except the oldest therefore clears its status first. Returns true if the Service @key is such
@@ -368,7 +374,7 @@ bool ipam_set_pending_release(struct ipam *m, const char *key, const struct ip *
 void ipam_set_release_stuck(struct ipam *m, const char *key);
 /* True if @ip is in the status of a Service other than @self, and the update that removes it was rejected. */
 bool ipam_is_release_stuck(const struct ipam *m, const struct ip *ip, const char *self);
-/* Returns the key of a Service other than @self whose status still contains @ip, or NULL. */
+/* Returns the key of a Service other than @self whose status still contains @ip, or nullptr. */
 const char *ipam_pending_release_owner(const struct ipam *m, const struct ip *ip, const char *self);
 
 /* Reserves the spec.externalIPs of a Service of any type, because every node intercepts traffic to the
@@ -383,12 +389,12 @@ void ipam_set_foreign_ips(struct ipam *m, const char *key, const struct ip *ips,
 /* Excludes @ip from automatic selection until @until_ms, because the host with the MAC address @mac uses it.
  * A Service may still request the address. Does nothing if @ip is already set aside. */
 void ipam_set_aside(struct ipam *m, const struct ip *ip, const char *mac, uint64_t until_ms);
-/* Returns the MAC address for which @ip is set aside, or NULL. */
+/* Returns the MAC address for which @ip is set aside, or nullptr. */
 const char *ipam_set_aside_for(const struct ipam *m, const struct ip *ip);
 /* Advances *@ip, whose family is IP_NONE at first, to the next address of @pool that is set aside and has no
- * owner. Returns the MAC address for which it is set aside, or NULL if there is no such address. */
+ * owner. Returns the MAC address for which it is set aside, or nullptr if there is no such address. */
 const char *ipam_next_set_aside(const struct ipam *m, const char *pool, struct ip *ip);
-/* Returns the key of a Service other than @self that owns @ip, or NULL. */
+/* Returns the key of a Service other than @self that owns @ip, or nullptr. */
 const char *ipam_other_owner(const struct ipam *m, const struct ip *ip, const char *self);
 
 /* Makes ipam_next_runnable() return the Services that lack a specific address: one that they request, or a former or
@@ -400,11 +406,11 @@ void ipam_mark_namespace(struct ipam *m, const char *ns);
  * up what a change of the configuration takes from it before any Service chooses, so each finds its former address free if
  * the holder loses that in the same change. */
 void ipam_confirm_owners(struct ipam *m, void (*claim)(void *ctx, const char *key), void *ctx);
-/* Returns the key of the next Service that must be planned again, or NULL if there is none. Services that lack a
- * requested address come first, then those that can have a former or recorded address again, then those whose
- * addresses were affected by a pool change. They are followed by other waiting Services whose request
- * can now be satisfied, and by Services that wait for an address which has a new owner (only a few of these
- * per change). Within each group the oldest Service comes first (by creation time, then key).
+/* Returns the key of the next Service that must be planned again, or nullptr if there is none. Services that
+ * lack a requested address come first, then those that can have a former or recorded address again, then
+ * those whose addresses were affected by a pool change. They are followed by other waiting Services whose
+ * request can now be satisfied, and by Services that wait for an address which has a new owner (only a few of
+ * these per change). Within each group the oldest Service comes first (by creation time, then key).
  * Each Service is returned once per change. Plan it before calling this function again. The key is valid
  * until the allocator next changes. */
 const char *ipam_next_runnable(struct ipam *m);

@@ -44,7 +44,7 @@ static void mark_affected_pools(struct ipam *m, struct ipam_ip_list a, struct ip
                 m->by_name[k]->marked = false;
         while (i < a.n || j < b.n) {
                 int c = compare_next(a, i, b, j);
-                const struct ipam_range *r = NULL;
+                const struct ipam_range *r = nullptr;
 
                 if (c != 0)
                         r = ipam_range_at(m, c < 0 ? &a.v[i] : &b.v[j]);

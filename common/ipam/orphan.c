@@ -53,7 +53,7 @@ void ipam_orphan_reset_counts(struct ipam *m)
 
 void ipam_orphan_free_unused(struct ipam *m)
 {
-        for (struct ipam_orphan_pool **at = &m->orphan_pools, *orphan; (orphan = *at) != NULL;) {
+        for (struct ipam_orphan_pool **at = &m->orphan_pools, *orphan; (orphan = *at) != nullptr;) {
                 if (orphan->pool.n_assigned[0] > 0 || orphan->pool.n_assigned[1] > 0) {
                         at = &orphan->next;
                         continue;

@@ -58,7 +58,7 @@ static size_t collect_related_pools(const struct pool **v, const struct object *
         const struct pool *const p[static 2])
 {
         CLEANUP(freep) size_t *parent = xcalloc(n + 1, sizeof(*parent));
-        CLEANUP(freep) struct pool_range_ref *refs = NULL;
+        CLEANUP(freep) struct pool_range_ref *refs = nullptr;
         size_t capacity = (p[0] ? p[0]->n_ranges : 0) + (p[1] ? p[1]->n_ranges : 0), n_refs = 0,
                n_related = 0;
 
@@ -80,7 +80,7 @@ static size_t collect_related_pools(const struct pool **v, const struct object *
         return n_related;
 }
 
-/* Creates an allocator with the pools in @v, minus the pool named @except, plus @with (may be NULL). */
+/* Creates an allocator with the pools in @v, minus the pool named @except, plus @with (may be nullptr). */
 static struct ipam *make_ipam(
         const struct pool *const *v, size_t n, const char *except, const struct pool *with)
 {
@@ -197,7 +197,7 @@ static bool find_invalidated_pool(struct overlap *o, const char *except)
 void overlap_check(struct overlap *ret, const struct object *const *stored, size_t n, const struct pool *p)
 {
         CLEANUP(freep) const struct pool **v = xcalloc(n + 1, sizeof(const struct pool *));
-        const struct pool *old = NULL;
+        const struct pool *old = nullptr;
         struct ipam_pool_info info, was;
         size_t n_v;
 
@@ -208,7 +208,7 @@ void overlap_check(struct overlap *ret, const struct object *const *stored, size
         n_v = collect_related_pools(v, stored, n, (const struct pool *const[2]){ p, old });
         if (n_v == 0)
                 return;
-        ret->before = make_ipam(v, n_v, "", NULL);
+        ret->before = make_ipam(v, n_v, "", nullptr);
         ret->after = make_ipam(v, n_v, p->meta.name, p);
         if (!ipam_pool_get(ret->after, p->meta.name, &info) || !info.error) {
                 /* The change is acceptable unless it invalidates another pool. */

@@ -7,11 +7,11 @@
 #include "common/ipam/ipam.h"
 
 struct overlap {
-        const char *error; /* The error that storing the pool would cause; NULL if there is none. */
-        /* Name of another pool that would become invalid; NULL if the error applies to the checked pool
+        const char *error; /* The error that storing the pool would cause; nullptr if there is none. */
+        /* Name of another pool that would become invalid; nullptr if the error applies to the checked pool
          * itself. */
         const char *invalidated_pool;
-        /* Name of the pool that the invalid pool overlaps; NULL if it overlaps itself. */
+        /* Name of the pool that the invalid pool overlaps; nullptr if it overlaps itself. */
         const char *overlaps_with;
         /* The overlap is probably intended and temporary. The checked pool is new (or was already invalid),
          * and either it overlaps other pools only with entries that are single addresses, and those pools
@@ -27,7 +27,7 @@ void overlap_check(struct overlap *ret, const struct object *const *stored, size
 void overlap_fini(struct overlap *o);
 
 /* Creates an allocator with @p and the pools in @stored whose validity can depend on @p, that is, the pools
- * that overlap it directly or transitively. If @p is NULL, the allocator has the pools that can depend on
+ * that overlap it directly or transitively. If @p is nullptr, the allocator has the pools that can depend on
  * @old, without @old itself. */
 struct ipam *overlap_build_ipam(
         const struct object *const *stored, size_t n, const struct pool *old, const struct pool *p);

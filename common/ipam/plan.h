@@ -28,7 +28,7 @@
 /* A reclaim waits this long for the holders of its addresses, whose own requests may arrive later. */
 #define PLAN_RECLAIM_WAIT_MS 300000
 
-/* Returns a message about a misspelled annotation, allocated in @a, or NULL. Example: "annotation
+/* Returns a message about a misspelled annotation, allocated in @a, or nullptr. Example: "annotation
  * loadBalancerIP is ignored: did you mean metallb.io/loadBalancerIPs?". Such a typo would otherwise go
  * unnoticed, because the Service simply gets another address. */
 const char *plan_annotation_typo(struct arena *a, const struct service *s);
@@ -41,7 +41,7 @@ struct plan_conf {
         bool skip_conflicts; /* --on-conflict is "next". */
         int64_t wall_s; /* The current Unix time. */
         uint32_t boot_id; /* Identifies the clock of the now_ms arguments; see conflict_time. */
-        /* For plan_service(): what the speakers say about the Service; NULL if unknown. */
+        /* For plan_service(): what the speakers say about the Service; nullptr if unknown. */
         const struct conflict_evidence *evidence;
         /* For plan_service(): this process has not yet written or accepted the IPs in the status, so the other
          * fields of the ingress list may come from a former load balancer. */
@@ -56,7 +56,7 @@ struct plan_conf {
 
 struct plan_input {
         const struct service *service;
-        const struct kv_list *ns_labels; /* Labels of the Service's namespace; NULL if unknown. */
+        const struct kv_list *ns_labels; /* Labels of the Service's namespace; nullptr if unknown. */
 };
 
 struct plan_condition {
@@ -69,7 +69,7 @@ struct plan_event {
         bool is_warning;
         const char *reason;
         const char *message; /* At most 1024 bytes. */
-        const char *fix; /* A sentence to append to the message, or NULL. */
+        const char *fix; /* A sentence to append to the message, or nullptr. */
 };
 
 enum plan_level { PLAN_DEBUG, PLAN_INFO, PLAN_WARN, PLAN_ERROR };
@@ -78,7 +78,7 @@ struct plan_log { /* The fields of one log entry. Unused fields are "". */
         enum plan_level level;
         /* Value of the log key "event", such as "ipAllocated", "clearAssignment" or "serviceDeleted". */
         const char *event;
-        /* "allocateIPs" for allocationFailed, because users search their logs for it; otherwise NULL. */
+        /* "allocateIPs" for allocationFailed, because users search their logs for it; otherwise nullptr. */
         const char *op;
         /* For clearAssignment: "notLoadBalancer", "noConfig" and so on. For allocationFailed: the reason of
          * the condition. */
@@ -116,17 +116,17 @@ struct plan {
         /* The complete desired ingress list; see service.h for the fields. */
         const struct service_ingress *ingress;
         size_t n_ingress;
-        const char *pool; /* Desired value of the pool annotation; NULL: no annotation. */
-        const char *record; /* Desired value of REQUEST_RECORD_ANNOTATION; NULL: no annotation. */
+        const char *pool; /* Desired value of the pool annotation; nullptr: no annotation. */
+        const char *record; /* Desired value of REQUEST_RECORD_ANNOTATION; nullptr: no annotation. */
         bool record_differs; /* This alone does not set @needs_write, because such a write is not urgent. */
-        const struct plan_condition *condition; /* Desired condition; NULL: no condition. */
-        const char *former_ips; /* Desired message of the condition FORMER_IPS_TYPE; NULL: no condition. */
+        const struct plan_condition *condition; /* Desired condition; nullptr: no condition. */
+        const char *former_ips; /* Desired message of the condition FORMER_IPS_TYPE; nullptr: no condition. */
         /* This causes no write of its own. A Service that loses an IP is written anyway. */
         bool former_ips_differ;
         /* If the Service has the condition of reclaim_request.h, one of these is set. The second removes it, and sets
          * @condition_differs. */
         bool keeps_reclaim, ends_reclaim;
-        /* Key of a Service whose status is about to lose an address that this Service needs, or NULL. The
+        /* Key of a Service whose status is about to lose an address that this Service needs, or nullptr. The
          * request may succeed after that update, so the plan reports no failure yet. If the update takes too
          * long, call ipam_set_release_stuck() and plan again. */
         const char *blocked_by;

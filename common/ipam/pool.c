@@ -16,9 +16,9 @@ struct ipam_range *ipam_range_at(const struct ipam *m, const struct ip *ip)
 {
         struct u128 at = ipam_ip_to_u128(ip);
         struct tree_node *n = tree_at_most(&m->ranges[ipam_family_index(ip->family)], &at, range_key_cmp);
-        struct ipam_range *r = n ? container_of(n, struct ipam_range, by_addr) : NULL;
+        struct ipam_range *r = n ? container_of(n, struct ipam_range, by_addr) : nullptr;
 
-        return r && ipam_u128_cmp(at, r->last) <= 0 ? r : NULL;
+        return r && ipam_u128_cmp(at, r->last) <= 0 ? r : nullptr;
 }
 
 static bool covers_now_or_when_valid(const struct ipam_pool *p, const struct ip *ip)
@@ -32,7 +32,7 @@ struct ipam_pool *ipam_invalid_pool_at(const struct ipam *m, const struct ip *ip
         for (size_t i = 0; i < m->n_pools; i++)
                 if (m->by_name[i]->error && covers_now_or_when_valid(m->by_name[i], ip))
                         return m->by_name[i];
-        return NULL;
+        return nullptr;
 }
 
 const char *ipam_pool_nearest(const struct ipam *m, const struct ip *ip)
@@ -41,12 +41,12 @@ const char *ipam_pool_nearest(const struct ipam *m, const struct ip *ip)
         struct u128 at = ipam_ip_to_u128(ip);
         struct tree_node *low = tree_at_most(t, &at, range_key_cmp),
                          *high = tree_at_least(t, &at, range_key_cmp);
-        const struct ipam_range *below = low ? container_of(low, struct ipam_range, by_addr) : NULL;
-        const struct ipam_range *above = high ? container_of(high, struct ipam_range, by_addr) : NULL;
+        const struct ipam_range *below = low ? container_of(low, struct ipam_range, by_addr) : nullptr;
+        const struct ipam_range *above = high ? container_of(high, struct ipam_range, by_addr) : nullptr;
 
         if (below && above &&
                 ipam_u128_cmp(ipam_u128_sub(above->first, at), ipam_u128_sub(at, below->last)) < 0)
-                below = NULL;
+                below = nullptr;
         if (!below)
                 below = above;
         return below ? below->pool->spec->name : "";
@@ -60,9 +60,9 @@ static int name_cmp(const void *key, const void *p)
 struct ipam_pool *ipam_pool_find(const struct ipam *m, const char *name)
 {
         struct ipam_pool **p =
-                m->n_pools ? bsearch(name, m->by_name, m->n_pools, sizeof(*m->by_name), name_cmp) : NULL;
+                m->n_pools ? bsearch(name, m->by_name, m->n_pools, sizeof(*m->by_name), name_cmp) : nullptr;
 
-        return p ? *p : NULL;
+        return p ? *p : nullptr;
 }
 
 static enum selector_result evaluate_namespace(const struct ipam_pool_spec *spec, const struct request *q)
@@ -227,7 +227,7 @@ bool ipam_pool_get(const struct ipam *m, const char *name, struct ipam_pool_info
 
         if (p)
                 pool_info(p, ret);
-        return p != NULL;
+        return p != nullptr;
 }
 
 bool ipam_pool_allows_namespace(

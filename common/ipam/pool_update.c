@@ -134,14 +134,14 @@ static void set_overlap_error(
         x->error_text = buf_take(&b);
 }
 
-/* Returns the accepted range that overlaps @r, or NULL. */
+/* Returns the accepted range that overlaps @r, or nullptr. */
 static struct accepted_range *find_overlap(const struct pool_update *update, const struct ipam_range *r)
 {
         struct tree_node *n =
                 tree_at_most(&update->tree[ipam_family_index(r->family)], &r->last, accepted_key_cmp);
-        struct accepted_range *t = n ? container_of(n, struct accepted_range, node) : NULL;
+        struct accepted_range *t = n ? container_of(n, struct accepted_range, node) : nullptr;
 
-        return t && ipam_u128_cmp(t->last, r->first) >= 0 ? t : NULL;
+        return t && ipam_u128_cmp(t->last, r->first) >= 0 ? t : nullptr;
 }
 
 static void accept_ranges(struct pool_update *update, size_t i)
@@ -252,7 +252,7 @@ static void install_spec(struct staged_pool *x)
         }
         if (x->is_valid && p->last_valid_spec) {
                 ipam_spec_free(p->last_valid_spec);
-                p->last_valid_spec = NULL;
+                p->last_valid_spec = nullptr;
         }
 }
 
@@ -277,7 +277,7 @@ static void install_pool(struct ipam *m, struct staged_pool *x)
         ipam_pool_bump_version(m, p);
 }
 
-/* Returns the pool that @alloc belongs to after the update, or NULL if its address must be released. */
+/* Returns the pool that @alloc belongs to after the update, or nullptr if its address must be released. */
 static struct ipam_pool *new_pool_of(const struct ipam *m, const struct ipam_alloc *alloc)
 {
         const struct ipam_range *r = ipam_range_at(m, &alloc->ip);
@@ -286,11 +286,11 @@ static struct ipam_pool *new_pool_of(const struct ipam *m, const struct ipam_all
         bool exists_but_is_invalid = !old->marked && old->error; /* True for every orphan pool. */
 
         if (is_excluded)
-                return NULL;
+                return nullptr;
         if (r)
                 return r->pool;
         if (!alloc->owners)
-                return NULL;
+                return nullptr;
         return exists_but_is_invalid ? old : old->orphan_pool;
 }
 
@@ -361,7 +361,7 @@ static void commit(struct pool_update *update, uint64_t now_ms)
         ipam_orphan_free_unused(m);
         ipam_wait_pools_changed(m);
         for (size_t i = 0; i < n_old; i++) {
-                old[i]->orphan_pool = NULL;
+                old[i]->orphan_pool = nullptr;
                 if (old[i]->marked)
                         pool_free(old[i]);
         }
@@ -391,6 +391,6 @@ void ipam_pools_clear(struct ipam *m)
         }
         free(m->by_name);
         free(m->by_order);
-        m->by_name = m->by_order = NULL;
+        m->by_name = m->by_order = nullptr;
         m->n_pools = 0;
 }

@@ -241,7 +241,7 @@ const char *ipam_full_pool_fix(const struct ipam_rejection_list *list)
 const char *ipam_rejection_fix(const struct ipam_rejection_list *list)
 {
         if (list->n == 0)
-                return NULL;
+                return nullptr;
         switch (list->v[0].reason) {
         case IPAM_FULL:
         case IPAM_IN_REUSE_DELAY:
@@ -272,7 +272,7 @@ const char *ipam_rejection_fix(const struct ipam_rejection_list *list)
         case IPAM_PORT_TAKEN: return "Use another port or another IP";
         case IPAM_SINGLE_STACK_POLICY:
                 return "Set spec.ipFamilyPolicy to PreferDualStack or RequireDualStack";
-        default: return NULL;
+        default: return nullptr;
         }
 }
 

@@ -155,7 +155,7 @@ bool ipam_hint_node_ip(
         for (size_t i = 0; i < MIN(m->n_nodes, (size_t)SCAN_MAX); i++) {
                 const struct ip *ip = &m->nodes[i];
                 const struct ipam_range *r =
-                        missing[ipam_family_index(ip->family)] ? ipam_range_at(m, ip) : NULL;
+                        missing[ipam_family_index(ip->family)] ? ipam_range_at(m, ip) : nullptr;
                 const bool is_withheld = r && r->pool->marked &&
                         !r->pool->has_only_node_ips[ipam_family_index(ip->family)] &&
                         (*q->share_key || !ipam_alloc_find(m, ip));

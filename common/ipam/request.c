@@ -34,7 +34,7 @@ const struct ip *request_find_family(const struct ip *v, size_t n, uint8_t famil
         for (size_t i = 0; i < n; i++)
                 if (v[i].family == family)
                         return &v[i];
-        return NULL;
+        return nullptr;
 }
 
 const struct ip *request_recorded_ip(const struct request *q, uint8_t family)

@@ -33,7 +33,8 @@ struct request {
         const char *ns, *name;
         int64_t created_s;
         const struct kv_list *labels; /* Labels of the Service. */
-        /* Labels of the Service's namespace. NULL if they are unknown; no namespace selector matches then. */
+        /* Labels of the Service's namespace. nullptr if they are unknown; no namespace selector matches
+         * then. */
         const struct kv_list *ns_labels;
         bool want4, want6; /* The families of the cluster IPs. */
         /* Family of the first cluster IP. It comes first in the status and takes precedence over the other
@@ -83,9 +84,9 @@ uint32_t request_port(const char *protocol, uint16_t port);
 
 bool request_has_ip(const struct request *q, const struct ip *ip); /* True if @ip is requested. */
 
-/* Returns the address of @family among the @n in @v, or NULL. */
+/* Returns the address of @family among the @n in @v, or nullptr. */
 const struct ip *request_find_family(const struct ip *v, size_t n, uint8_t family);
-/* Returns the recorded address of @family, or NULL. */
+/* Returns the recorded address of @family, or nullptr. */
 const struct ip *request_recorded_ip(const struct request *q, uint8_t family);
 
 /* Parses the request of @s into @ret. Strings are borrowed from @s and @ns_labels or allocated in @a, so all

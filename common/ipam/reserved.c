@@ -28,7 +28,7 @@ int ipam_reservation_cmp(struct tree_node *a, struct tree_node *b)
 
 static struct ipam_reserved_ip *reserved_ip_of(struct tree_node *n)
 {
-        return n ? container_of(n, struct ipam_reserved_ip, by_ip) : NULL;
+        return n ? container_of(n, struct ipam_reserved_ip, by_ip) : nullptr;
 }
 
 static int reserved_ip_key_cmp(const void *key, struct tree_node *node)
@@ -87,7 +87,7 @@ static const struct ipam_reservation *next_blocking_reservation(
                                 alloc && alloc->owners))
                         return reservation;
         }
-        return NULL;
+        return nullptr;
 }
 
 const struct ipam_reservation *ipam_reserved_by_other(
@@ -109,7 +109,7 @@ const struct ipam_reservation *ipam_reserved_for_ports(
                             reservation->kind != IPAM_KIND_SET_ASIDE) ||
                         ipam_common_port(reservation->ports, reservation->n_ports, ports, n_ports))
                         return reservation;
-        return NULL;
+        return nullptr;
 }
 
 enum ipam_reason ipam_reservation_reason(const struct ipam_reservation *reservation)
@@ -158,10 +158,10 @@ bool ipam_hint_reserved_ip(
                 n = tree_next(n), n_remaining--) {
                 const struct ip *ip = &reserved_ip_of(n)->ip;
                 const struct ipam_range *r =
-                        missing[ipam_family_index(ip->family)] ? ipam_range_at(m, ip) : NULL;
+                        missing[ipam_family_index(ip->family)] ? ipam_range_at(m, ip) : nullptr;
                 const struct ipam_reservation *reservation = r && r->pool->marked && !ipam_alloc_find(m, ip)
                         ? ipam_reserved_by_other(m, ip, self)
-                        : NULL;
+                        : nullptr;
 
                 if (!reservation || ipam_pool_check_reserved(m, r->pool, ip))
                         continue;
@@ -181,7 +181,7 @@ struct ipam_reservation *ipam_reservation_find(
         struct tree_node *n =
                 tree_find(&m->reservations, &(struct ipam_reservation_key){ kind, key }, reservation_key_cmp);
 
-        return n ? container_of(n, struct ipam_reservation, by_key) : NULL;
+        return n ? container_of(n, struct ipam_reservation, by_key) : nullptr;
 }
 
 const char *ipam_set_aside_for(const struct ipam *m, const struct ip *ip)
@@ -190,7 +190,7 @@ const char *ipam_set_aside_for(const struct ipam *m, const struct ip *ip)
         const struct ipam_reservation *reservation =
                 ipam_reservation_find(m, IPAM_KIND_SET_ASIDE, ip_format(ip, text));
 
-        return reservation ? reservation->mac : NULL;
+        return reservation ? reservation->mac : nullptr;
 }
 
 const char *ipam_next_set_aside(const struct ipam *m, const char *pool, struct ip *ip)
@@ -205,12 +205,12 @@ const char *ipam_next_set_aside(const struct ipam *m, const char *pool, struct i
                         return x->reservation->mac;
                 }
         }
-        return NULL;
+        return nullptr;
 }
 
 bool ipam_has_external_ips(const struct ipam *m, const char *key)
 {
-        return ipam_reservation_find(m, IPAM_KIND_EXTERNAL_IP, key) != NULL;
+        return ipam_reservation_find(m, IPAM_KIND_EXTERNAL_IP, key) != nullptr;
 }
 
 const char *ipam_pending_release_owner(const struct ipam *m, const struct ip *ip, const char *self)
@@ -222,5 +222,5 @@ const char *ipam_pending_release_owner(const struct ipam *m, const struct ip *ip
                 if (reservation->kind == IPAM_KIND_PENDING_RELEASE && strcmp(reservation->key, self) != 0)
                         return reservation->key;
         }
-        return NULL;
+        return nullptr;
 }

@@ -99,8 +99,8 @@ static void reservation_unlink(struct ipam *m, struct ipam_reservation *reservat
         free(reservation);
 }
 
-/* Replaces a reservation by @wanted, which may be NULL, and returns true if that removes an earlier one. Like
- * ipam_svc_assign(), it takes the new addresses before releasing the old ones. */
+/* Replaces a reservation by @wanted, which may be nullptr, and returns true if that removes an earlier one.
+ * Like ipam_svc_assign(), it takes the new addresses before releasing the old ones. */
 static bool replace_reservation(
         struct ipam *m, const struct ipam_reservation_key *k, struct ipam_reservation *wanted)
 {
@@ -124,7 +124,7 @@ static bool replace_reservation(
 static bool set_reservation(
         struct ipam *m, const struct ipam_reservation_key *k, const struct ip *ips, size_t n)
 {
-        return replace_reservation(m, k, n > 0 ? reservation_new(k, ips, n, NULL) : NULL);
+        return replace_reservation(m, k, n > 0 ? reservation_new(k, ips, n, nullptr) : nullptr);
 }
 
 bool ipam_set_pending_release(struct ipam *m, const char *key, const struct ip *ips, size_t n)
@@ -157,7 +157,7 @@ void ipam_set_external_ips(struct ipam *m, const struct request *q, const struct
 {
         const struct ipam_reservation_key k = { IPAM_KIND_EXTERNAL_IP, q->key };
 
-        (void)replace_reservation(m, &k, n > 0 ? external_reservation_new(m, &k, q, ips, n) : NULL);
+        (void)replace_reservation(m, &k, n > 0 ? external_reservation_new(m, &k, q, ips, n) : nullptr);
 }
 
 void ipam_set_foreign_ips(struct ipam *m, const char *key, const struct ip *ips, size_t n)
@@ -173,7 +173,7 @@ void ipam_set_aside(struct ipam *m, const struct ip *ip, const char *mac, uint64
 
         if (ipam_set_aside_for(m, ip))
                 return;
-        reservation = reservation_new(&k, ip, 1, NULL);
+        reservation = reservation_new(&k, ip, 1, nullptr);
         (void)snprintf(reservation->mac, sizeof(reservation->mac), "%s", mac);
         reservation->until_ms = until_ms;
         reservation_link(m, reservation);

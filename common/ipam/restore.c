@@ -8,7 +8,7 @@ struct ipam_rejection ipam_check_former(const struct ipam *m, const struct reque
 {
         struct ipam_svc *s = ipam_svc_find(m, q->key);
         const bool waits = ipam_svc_remembers(s, ip) && ipam_is_being_released(m, ip, q->key);
-        const struct ipam_reservation *reservation = waits ? NULL : ipam_reserved_by_other(m, ip, q->key);
+        const struct ipam_reservation *reservation = waits ? nullptr : ipam_reserved_by_other(m, ip, q->key);
         struct ipam_rejection r;
         struct ipam_target to;
         const enum ipam_reason reason = ipam_check_address(m, s, q, ip, &to, &r);

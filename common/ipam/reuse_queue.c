@@ -7,7 +7,7 @@ void ipam_reuse_queue_add(struct ipam *m, struct ipam_alloc *alloc)
 {
         assert(!alloc->owners && alloc->reuse_at_ms > 0);
         assert(!alloc->group); /* The queue and the share groups use the same links. */
-        alloc->next = NULL;
+        alloc->next = nullptr;
         alloc->prev = m->reuse_queue_tail;
         *m->reuse_queue_tail = alloc;
         m->reuse_queue_tail = &alloc->next;

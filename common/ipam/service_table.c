@@ -20,7 +20,7 @@ static uint32_t key_hash(const char *key)
 struct ipam_svc *ipam_svc_find(const struct ipam *m, const char *key)
 {
         uint32_t hash = key_hash(key);
-        struct ipam_svc *s = m->n_buckets ? m->buckets[hash & (m->n_buckets - 1)] : NULL;
+        struct ipam_svc *s = m->n_buckets ? m->buckets[hash & (m->n_buckets - 1)] : nullptr;
 
         while (s && (s->hash != hash || strcmp(s->key, key) != 0))
                 s = s->next;
@@ -110,7 +110,7 @@ bool ipam_get_assignment(const struct ipam *m, const char *key, struct ipam_assi
                 ret->is_new[i] = s->slot[i].alloc->is_new;
                 ret->n++;
         }
-        return s != NULL;
+        return s != nullptr;
 }
 
 bool ipam_is_assigned(const struct ipam *m, const char *key, const struct ip *ip)

@@ -31,9 +31,9 @@ static int group_cmp(struct tree_node *a, struct tree_node *b)
 struct ipam_share_group *ipam_group_find(const struct ipam *m, const struct request *q)
 {
         const struct share_group_key k = { q->share_key, q->backend_key };
-        struct tree_node *n = *q->share_key ? tree_find(&m->groups, &k, group_key_cmp) : NULL;
+        struct tree_node *n = *q->share_key ? tree_find(&m->groups, &k, group_key_cmp) : nullptr;
 
-        return n ? container_of(n, struct ipam_share_group, by_key) : NULL;
+        return n ? container_of(n, struct ipam_share_group, by_key) : nullptr;
 }
 
 struct tree_node *ipam_group_first(const struct ipam *m, const char *share)
@@ -79,7 +79,7 @@ void ipam_group_unlink(struct ipam_alloc *alloc)
         *alloc->prev = alloc->next;
         if (alloc->next)
                 alloc->next->prev = alloc->prev;
-        alloc->group = NULL;
+        alloc->group = nullptr;
 }
 
 void ipam_group_link(struct ipam_share_group *g, struct ipam_alloc *alloc)
@@ -137,7 +137,7 @@ enum ipam_reason ipam_share_check(const struct ipam_alloc *alloc, const struct i
 {
         bool keys_fit = g && alloc->group == g;
 
-        *blocker = NULL;
+        *blocker = nullptr;
         *port = 0;
         for (const struct ipam_slot *slot = alloc->owners; slot; slot = slot->next) {
                 uint32_t taken;

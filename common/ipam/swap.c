@@ -81,7 +81,7 @@ static bool add_blockers(struct swap_cycle *cycle, struct ipam_swap_member membe
         if (!range || ipam_pool_reserves(range->pool, ip) || is_delayed ||
                 ipam_reserved_hash(cycle->m, ip, s->key) > 0)
                 return false;
-        for (const struct ipam_slot *slot = alloc ? alloc->owners : NULL; slot; slot = slot->next) {
+        for (const struct ipam_slot *slot = alloc ? alloc->owners : nullptr; slot; slot = slot->next) {
                 if (ipam_can_share(s, slot->svc) || slot->svc->is_in_swap)
                         continue;
                 if (!would_release(slot->svc, ip))
@@ -207,7 +207,7 @@ bool ipam_swap_try(struct ipam *m, struct ipam_svc *s, const struct ipam_need *n
 
 const char *ipam_next_swapped(struct ipam *m)
 {
-        return m->n_swapped > 0 ? m->swapped[--m->n_swapped]->key : NULL;
+        return m->n_swapped > 0 ? m->swapped[--m->n_swapped]->key : nullptr;
 }
 
 bool ipam_must_clear_status(struct ipam *m, const char *key, bool status_has_old_ips)

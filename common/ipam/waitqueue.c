@@ -255,7 +255,7 @@ static void queue_free(struct ipam *m, struct ipam_waitqueue *queue)
 void ipam_wait_remove(struct ipam *m, struct ipam_svc *s)
 {
         struct ipam_waiter *w = TAKE(s->waiter);
-        struct ipam_waitqueue *queue = w ? w->queue : NULL;
+        struct ipam_waitqueue *queue = w ? w->queue : nullptr;
 
         if (!w)
                 return;
@@ -282,7 +282,7 @@ void ipam_wait_add(struct ipam *m, struct ipam_svc *s, const struct ipam_need *n
 
         ipam_wait_remove(m, s);
         queue->oldest = s;
-        queue->private_to = has_external_ips || (queue->need.n_ips > 0 && s->slot[0].alloc) ? s : NULL;
+        queue->private_to = has_external_ips || (queue->need.n_ips > 0 && s->slot[0].alloc) ? s : nullptr;
         queue->blockers_hash = blockers_hash(m, queue);
         same = tree_insert(&m->queues_by_need, &queue->by_need, need_cmp);
         if (same) {
@@ -419,7 +419,8 @@ void ipam_wait_pools_changed(struct ipam *m)
         ipam_wait_mark_all_dirty(m);
 }
 
-/* Returns the first pool of @queue from the index *@i on, and advances *@i past it. Returns NULL at the end. */
+/* Returns the first pool of @queue from the index *@i on, and advances *@i past it. Returns nullptr at the
+ * end. */
 static const struct ipam_pool *next_pool(const struct ipam *m, const struct ipam_waitqueue *queue, size_t *i)
 {
         for (; *i / 64 < queue->bitmap_len; *i += 64 - *i % 64) {
@@ -430,7 +431,7 @@ static const struct ipam_pool *next_pool(const struct ipam *m, const struct ipam
                 *i += (size_t)__builtin_ctzll(rest);
                 return m->by_order[(*i)++];
         }
-        return NULL;
+        return nullptr;
 }
 
 static bool lacks_family(const struct ipam *m, const struct ipam_waitqueue *queue, size_t f)
@@ -475,7 +476,7 @@ static bool family_available(const struct ipam *m, const struct ipam_waitqueue *
                         (p->free[f].root || ipam_own_external_ip(m, queue->oldest, p, f, &own)))
                         return true;
         }
-        for (const struct ipam_alloc *alloc = queue->oldest->group ? queue->oldest->group->allocs : NULL;
+        for (const struct ipam_alloc *alloc = queue->oldest->group ? queue->oldest->group->allocs : nullptr;
                 alloc; alloc = alloc->next)
                 if (ipam_family_index(alloc->ip.family) == f && waits_for(m, queue, alloc->pool) &&
                         !ipam_svc_slot_for(queue->oldest, alloc) &&
@@ -529,7 +530,7 @@ static struct ipam_waiter *next_waiter(const struct ipam *m, const struct ipam_w
         TREE_FOREACH (n, &queue->waiters)
                 if (waiter_of(n)->returned_seq != m->event_seq)
                         return waiter_of(n);
-        return NULL;
+        return nullptr;
 }
 
 /* Returns the next waiter of @queue if its request may succeed now. A queue that was found unsatisfiable
@@ -537,7 +538,7 @@ static struct ipam_waiter *next_waiter(const struct ipam *m, const struct ipam_w
 static struct ipam_waiter *check_queue(struct ipam *m, struct ipam_waitqueue *queue)
 {
         struct ipam_waiter *w =
-                queue->checked_seq != m->event_seq && may_succeed(m, queue) ? next_waiter(m, queue) : NULL;
+                queue->checked_seq != m->event_seq && may_succeed(m, queue) ? next_waiter(m, queue) : nullptr;
 
         if (!w)
                 queue->checked_seq = m->event_seq;
@@ -555,10 +556,10 @@ static struct ipam_waiter *next_from_awake_queues(struct ipam *m)
                 struct ipam_waitqueue *queue = awake_queue_of(n);
                 bool is_runnable = queue->wake_state == IPAM_QUEUE_RUNNABLE;
                 bool is_current = queue->epoch == m->epoch;
-                struct ipam_waiter *w = NULL;
+                struct ipam_waiter *w = nullptr;
 
                 if (!is_runnable && m->n_blocker_updates >= BLOCKER_UPDATES_MAX)
-                        return NULL;
+                        return nullptr;
                 if (is_current && is_runnable)
                         w = check_queue(m, queue);
                 else if (is_current && blockers_changed(m, queue))
@@ -567,7 +568,7 @@ static struct ipam_waiter *next_from_awake_queues(struct ipam *m)
                         return w;
                 set_wake_state(m, queue, is_runnable ? IPAM_QUEUE_BLOCKER_CHANGED : IPAM_QUEUE_IDLE);
         }
-        return NULL;
+        return nullptr;
 }
 
 /* True if a pool that @queue accepts is flagged in ipam.freed_pools and has a free address of a needed
@@ -589,13 +590,13 @@ static bool has_freed_pool(const struct ipam *m, const struct ipam_waitqueue *qu
  * same pools, a newer queue is checked only if the older one yields no waiter. */
 static struct ipam_waiter *next_from_freed_pools(struct ipam *m)
 {
-        struct tree_node *n = m->any_pool_freed ? tree_first(&m->queues_by_age) : NULL;
-        struct ipam_waiter *best = NULL;
+        struct tree_node *n = m->any_pool_freed ? tree_first(&m->queues_by_age) : nullptr;
+        struct ipam_waiter *best = nullptr;
 
         while (n) {
                 struct ipam_waitqueue *queue = queue_of(n);
                 bool has_free = has_freed_pool(m, queue);
-                struct ipam_waiter *w = has_free ? check_queue(m, queue) : NULL;
+                struct ipam_waiter *w = has_free ? check_queue(m, queue) : nullptr;
 
                 if (w && (!best || ipam_svc_cmp_age(w->svc, best->svc) < 0))
                         best = w;
@@ -604,12 +605,12 @@ static struct ipam_waiter *next_from_freed_pools(struct ipam *m)
         }
         if (!best && m->any_pool_freed)
                 memset(m->freed_pools, 0, m->bitmap_len * sizeof(*m->freed_pools));
-        m->any_pool_freed = best != NULL;
+        m->any_pool_freed = best != nullptr;
         return best;
 }
 
-/* Returns the key of the first waiting Service that should be planned now, or NULL. If @before is set, only
- * a Service that comes before that dirty Service qualifies. */
+/* Returns the key of the first waiting Service that should be planned now, or nullptr. If @before is set,
+ * only a Service that comes before that dirty Service qualifies. */
 static const char *next_runnable_waiter(struct ipam *m, const struct ipam_svc *before)
 {
         struct ipam_waiter *w = next_from_awake_queues(m), *any = next_from_freed_pools(m);
@@ -620,7 +621,7 @@ static const char *next_runnable_waiter(struct ipam *m, const struct ipam_svc *b
                 is_blocker_update = false;
         }
         if (!w || (before && !comes_before(w, before->rank, before)))
-                return NULL;
+                return nullptr;
         m->n_blocker_updates += is_blocker_update;
         assert(w->svc->waiter == w);
         w->returned_seq = m->event_seq;
@@ -632,8 +633,8 @@ static const char *next_runnable_waiter(struct ipam *m, const struct ipam_svc *b
 const char *ipam_next_runnable(struct ipam *m)
 {
         struct tree_node *n = tree_first(&m->dirty);
-        struct ipam_svc *s = n ? container_of(n, struct ipam_svc, by_dirty) : NULL;
-        const char *older = NULL;
+        struct ipam_svc *s = n ? container_of(n, struct ipam_svc, by_dirty) : nullptr;
+        const char *older = nullptr;
 
         if (m->any_pool_freed || m->awake_queues.root)
                 older = next_runnable_waiter(m, s);

@@ -69,7 +69,7 @@ struct kube {
         uint64_t last_activity_ms;
         uint64_t probe_sent_ms; /* Time at which the last liveness probe was sent. */
         uint64_t grace_start_ms; /* Start of the most recent LIVENESS_GRACE_MS period. */
-        /* The liveness probe, from its start until its on_done call; otherwise NULL. */
+        /* The liveness probe, from its start until its on_done call; otherwise nullptr. */
         struct kube_request *probe;
         bool reachable;
         TAILQ_HEAD(, kube_waiter) waiters; /* Callers that are waiting for `reachable` to become true. */
@@ -221,7 +221,7 @@ static void enter_state(struct kube_request *r, enum kube_request_state state)
 {
         struct kube *k = r->k;
 
-        assert((state == KUBE_REQUEST_RUNNING) == (r->easy != NULL)); /* fail_request() relies on this. */
+        assert((state == KUBE_REQUEST_RUNNING) == (r->easy != nullptr)); /* fail_request() relies on this. */
         r->state = state;
         TAILQ_INSERT_TAIL(list_for_state(k, r, state), r, link);
         if (is_concurrency_limited(r)) {
@@ -374,7 +374,7 @@ static void on_probe_done(void *ctx, const struct kube_response *res UNUSED)
 
         /* The result is ignored. Any byte of the response already counted as activity, and a failure of the
          * probe alone does not prove that the server is dead. */
-        k->probe = NULL;
+        k->probe = nullptr;
 }
 
 static void probe_start(struct kube *k)
@@ -471,7 +471,7 @@ static void on_timeout_timer(uv_timer_t *t)
 static void on_transfer_done(void *ctx, CURL *easy, CURLcode code)
 {
         struct kube *k = ctx;
-        struct kube_request *r = NULL;
+        struct kube_request *r = nullptr;
 
         if (curl_easy_getinfo(easy, CURLINFO_PRIVATE, (char **)&r) != CURLE_OK || !r)
                 return;
@@ -610,14 +610,14 @@ static void apply_default_limits(struct kube_limits *l)
 static struct kube *kube_discard(struct kube *k)
 {
         if (!k)
-                return NULL;
+                return nullptr;
         (void)curl_uv_free(k->cu);
         (void)curl_uv_free(k->separate_cu);
         (void)creds_free(k->creds);
         kube_transport_fini(&k->transport);
         kube_conf_fini(&k->conf);
         free(k);
-        return NULL;
+        return nullptr;
 }
 DEFINE_CLEANUP(struct kube, kube_discard);
 

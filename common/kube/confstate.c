@@ -52,14 +52,14 @@ enum confstate_action { ACTION_NONE, ACTION_CREATE, ACTION_PATCH_METADATA, ACTIO
 struct confstate {
         struct kube *kube;
         struct informer *informer;
-        char *ns, *name, *node; /* `node` is NULL for the controller. */
+        char *ns, *name, *node; /* `node` is nullptr for the controller. */
         char *pod, *uid;
         char *node_uid; /* "" unless the Node is to be an owner. */
         void (*on_found)(void *ctx, const struct object *state);
         void *ctx;
         bool has_result, skips_validation;
         enum confstate_result result;
-        const char *annotation_key; /* NULL if no annotation is to be set. */
+        const char *annotation_key; /* nullptr if no annotation is to be set. */
         char *annotation;
         char *message; /* Desired condition message and errorSummary; "" if there is no error. */
         enum confstate_phase phase;
@@ -160,7 +160,7 @@ static bool label_is(const struct object *o, const char *key, const char *want)
 
 static bool annotation_matches(const struct confstate *c, const struct confstate_cached *cached)
 {
-        const char *have = c->annotation_key ? kv_get(&cached->meta.annotations, c->annotation_key) : NULL;
+        const char *have = c->annotation_key ? kv_get(&cached->meta.annotations, c->annotation_key) : nullptr;
 
         return !c->annotation_key || (have && strcmp(have, c->annotation) == 0);
 }
@@ -229,8 +229,8 @@ static void add_owners(struct buf *b, const struct confstate *c, const struct co
         buf_addf(b, ",\"ownerReferences\":[%.*s]", (int)list.len - 1, buf_str(&list));
 }
 
-/* Appends the desired labels, annotation and owners. @cached is the existing object, or NULL if there is none
- * yet. The ownerReferences of other Pods are kept, because those Pods may still be running and would add
+/* Appends the desired labels, annotation and owners. @cached is the existing object, or nullptr if there is
+ * none yet. The ownerReferences of other Pods are kept, because those Pods may still be running and would add
  * themselves again. The garbage collector removes owners that no longer exist. */
 static void add_metadata(struct buf *b, const struct confstate *c, const struct confstate_cached *cached)
 {
@@ -257,7 +257,7 @@ static void add_object(struct buf *b, const struct confstate *c)
         buf_adds(b, "\"name\":");
         buf_add_json(b, c->name);
         buf_adds(b, ",");
-        add_metadata(b, c, NULL);
+        add_metadata(b, c, nullptr);
         buf_adds(b, "}}");
 }
 
@@ -281,7 +281,7 @@ static void add_status(struct buf *b, const struct confstate *c, const struct co
                         "{\"type\":\"%s\",\"status\":\"%s\",\"reason\":\"%s\",\"lastTransitionTime\":\"%s\"",
                         condition_type(c), status,
                         c->result == CONFSTATE_VALID ? "Reconciled" : "ConfigurationError",
-                        json_time_format(same ? before->last_transition_s : (int64_t)time(NULL), when));
+                        json_time_format(same ? before->last_transition_s : (int64_t)time(nullptr), when));
                 buf_adds(b, ",\"message\":");
                 buf_add_json(b, c->message);
                 buf_adds(b, "}");
@@ -307,7 +307,8 @@ static void wait_in_phase(struct confstate *c, enum confstate_phase phase, uint6
 {
         assert(!c->request); /* The timer leads to reconcile(), which may send the next request. */
         c->phase = phase;
-        (void)uv_timer_start(&c->timer, on_timer, ms, 0); /* Cannot fail, because the callback is not NULL. */
+        /* Cannot fail, because the callback is not nullptr. */
+        (void)uv_timer_start(&c->timer, on_timer, ms, 0);
 }
 
 static void log_failure_once(struct confstate *c, int code, const char *message)
@@ -323,7 +324,7 @@ static void log_failure_once(struct confstate *c, int code, const char *message)
 /* Stores the response's resourceVersion in c->written_rv, or "" if the response cannot be parsed. */
 static void save_written_rv(struct confstate *c, const struct kube_response *res)
 {
-        CLEANUP(json_deletep) cJSON *tree = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
 
         c->written_rv[0] = '\0';
         if (json_parse(&tree, res->body, res->len) == 0)
@@ -350,7 +351,7 @@ static void on_done(void *ctx, const struct kube_response *res)
         int code = denied_classify_write(c->kube, &c->permissions[c->last_action], res);
 
         assert(c->phase == PHASE_WRITING);
-        c->request = NULL;
+        c->request = nullptr;
         if (!c->closer.closing && code == 0) {
                 c->failure_logged = false;
                 save_written_rv(c, res);
@@ -377,7 +378,7 @@ static void send_write(
                 .method = method,
                 .body = buf_str(body),
                 .body_len = body->len,
-                .content_type = name ? KUBE_MERGE_PATCH : NULL,
+                .content_type = name ? KUBE_MERGE_PATCH : nullptr,
                 .on_done = on_done,
                 .ctx = c,
                 .verb = name ? "patch" : "create",
@@ -432,13 +433,13 @@ static void reconcile(struct confstate *c)
                 break;
         case ACTION_CREATE:
                 add_object(&body, c);
-                send_write(c, "POST", NULL, NULL, &body);
+                send_write(c, "POST", nullptr, nullptr, &body);
                 break;
         case ACTION_PATCH_METADATA:
                 buf_adds(&body, "{\"metadata\":{");
                 add_metadata(&body, c, cached);
                 buf_adds(&body, "}}");
-                send_write(c, "PATCH", c->name, NULL, &body);
+                send_write(c, "PATCH", c->name, nullptr, &body);
                 break;
         case ACTION_PATCH_STATUS:
                 add_status(&body, c, cached);
@@ -486,7 +487,7 @@ static void on_state(void *ctx, bool ok, int code, const char *message)
 static struct confstate *confstate_free(struct confstate *c)
 {
         if (!c)
-                return NULL;
+                return nullptr;
         free(c->ns);
         free(c->name);
         free(c->node);
@@ -496,7 +497,7 @@ static struct confstate *confstate_free(struct confstate *c)
         free(c->annotation);
         free(c->message);
         free(c);
-        return NULL;
+        return nullptr;
 }
 DEFINE_CLEANUP(struct confstate, confstate_free);
 
@@ -510,7 +511,7 @@ static void init_names(struct confstate *c, const struct confstate_conf *conf)
         c->ns = xstrdup(conf->ns);
         c->message = xstrdup("");
         c->node_uid = xstrdup("");
-        c->node = conf->node ? xstrdup(conf->node) : NULL;
+        c->node = conf->node ? xstrdup(conf->node) : nullptr;
 }
 
 static void destroy(void *object)

@@ -22,7 +22,7 @@ enum confstate_result { CONFSTATE_UNKNOWN, CONFSTATE_VALID, CONFSTATE_INVALID };
 struct confstate_conf { /* Copied by confstate_new(). */
         struct kube *kube;
         const char *ns; /* Namespace of the installation. */
-        /* Node name for a speaker, whose object is named "speaker-<node>". NULL for the controller, whose
+        /* Node name for a speaker, whose object is named "speaker-<node>". nullptr for the controller, whose
          * object is named "controller". */
         const char *node;
         /* True if the caller will never call confstate_report(). The result is then set to Unknown, unless
@@ -43,8 +43,8 @@ void confstate_close(struct confstate *c, void (*closed)(void *ctx), void *ctx);
  * ownerReferences are not changed. */
 void confstate_set_owner(struct confstate *c, const char *pod, const char *uid);
 
-/* Makes the speaker's Node an owner beside its Pod, so that the object outlives the Pod. @uid is the Node's, or NULL to
- * end that. Takes effect with the next change of the annotation, or at confstate_apply(). */
+/* Makes the speaker's Node an owner beside its Pod, so that the object outlives the Pod. @uid is the Node's,
+ * or nullptr to end that. Takes effect with the next change of the annotation, or at confstate_apply(). */
 void confstate_set_node_owner(struct confstate *c, const char *uid);
 void confstate_apply(struct confstate *c);
 

@@ -17,8 +17,8 @@
 #define CHECK_INTERVAL_MS 1000
 
 struct creds_source {
-        char *path; /* NULL if the credential does not come from a file. */
-        char *text; /* NULL if the credential is not configured. */
+        char *path; /* nullptr if the credential does not come from a file. */
+        char *text; /* nullptr if the credential is not configured. */
         struct file_stamp stamp;
 };
 
@@ -26,7 +26,7 @@ struct creds_check {
         uv_work_t work;
         const char *path[CREDS_PARTS]; /* Borrowed from creds.parts, where the paths never change. */
         struct file_stamp stamp[CREDS_PARTS];
-        /* New file contents; NULL if the file is unchanged or currently unreadable. */
+        /* New file contents; nullptr if the file is unchanged or currently unreadable. */
         char *text[CREDS_PARTS];
 };
 
@@ -50,13 +50,13 @@ static char *wipe_and_free(char *text)
         if (text)
                 OPENSSL_cleanse(text, strlen(text));
         free(text);
-        return NULL;
+        return nullptr;
 }
 
 struct creds *creds_free(struct creds *c)
 {
         if (!c)
-                return NULL;
+                return nullptr;
         assert(!c->checking); /* The worker thread would still be using c->check. */
         for (int i = 0; i < CREDS_PARTS; i++) {
                 free(c->parts[i].path);
@@ -64,7 +64,7 @@ struct creds *creds_free(struct creds *c)
                 c->check.text[i] = wipe_and_free(c->check.text[i]);
         }
         free(c);
-        return NULL;
+        return nullptr;
 }
 DEFINE_CLEANUP(struct creds, creds_free);
 
@@ -97,17 +97,17 @@ int creds_new(struct creds **ret, uv_loop_t *loop, const struct kube_conf *conf,
         c->check.work.data = c;
         r = part_init(&c->parts[CREDS_TOKEN], conf->token_file, conf->token, e);
         if (r == 0)
-                r = part_init(&c->parts[CREDS_CA], conf->ca_data ? NULL : conf->ca_file, conf->ca_data, e);
+                r = part_init(&c->parts[CREDS_CA], conf->ca_data ? nullptr : conf->ca_file, conf->ca_data, e);
+        if (r == 0)
+                r = part_init(&c->parts[CREDS_CERT], conf->cert_data ? nullptr : conf->cert_file,
+                        conf->cert_data, e);
         if (r == 0)
                 r = part_init(
-                        &c->parts[CREDS_CERT], conf->cert_data ? NULL : conf->cert_file, conf->cert_data, e);
-        if (r == 0)
-                r = part_init(
-                        &c->parts[CREDS_KEY], conf->key_data ? NULL : conf->key_file, conf->key_data, e);
+                        &c->parts[CREDS_KEY], conf->key_data ? nullptr : conf->key_file, conf->key_data, e);
         if (r < 0)
                 return r;
         for (int i = 0; i < CREDS_PARTS; i++)
-                c->has_files |= c->parts[i].path != NULL;
+                c->has_files |= c->parts[i].path != nullptr;
         *ret = TAKE(c);
         return 0;
 }
@@ -139,9 +139,9 @@ static void check_files(uv_work_t *work)
                 if (!check->path[i] || file_stat(&now, check->path[i]) < 0 ||
                         file_stamp_equal(&now, &check->stamp[i]))
                         continue;
-                if (file_read(&check->text[i], check->path[i], &check->stamp[i], NULL) < 0)
+                if (file_read(&check->text[i], check->path[i], &check->stamp[i], nullptr) < 0)
                         /* The file is being replaced; the next check tries again. */
-                        check->text[i] = NULL;
+                        check->text[i] = nullptr;
         }
 }
 
@@ -182,7 +182,7 @@ static void check_start(struct creds *c)
         for (int i = 0; i < CREDS_PARTS; i++) {
                 check->path[i] = c->parts[i].path;
                 check->stamp[i] = c->parts[i].stamp;
-                check->text[i] = NULL;
+                check->text[i] = nullptr;
         }
         c->checking = uv_queue_work(c->loop, &check->work, check_files, on_check_done) == 0;
 }

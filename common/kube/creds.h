@@ -22,11 +22,12 @@ int creds_new(struct creds **ret, uv_loop_t *loop, const struct kube_conf *conf,
 /* Adds the module's handle to the event loop. Release @c with creds_close() after this call, and with
  * creds_free() before. */
 void creds_start(struct creds *c);
-struct creds *creds_free(struct creds *c); /* Wipes and frees the credentials. Accepts NULL; returns NULL. */
+/* Wipes and frees the credentials. Accepts nullptr; returns nullptr. */
+struct creds *creds_free(struct creds *c);
 /* Wipes and frees the credentials. Asynchronous, because a worker thread may be reading the files. */
 void creds_close(struct creds *c, void (*closed)(void *ctx), void *ctx);
 
-/* Returns the content of @part, or NULL if that part is not configured. The string is borrowed and valid
+/* Returns the content of @part, or nullptr if that part is not configured. The string is borrowed and valid
  * until the caller returns to the event loop. */
 const char *creds_text(const struct creds *c, enum creds_part part);
 bool creds_has_files(const struct creds *c);

@@ -51,7 +51,7 @@ struct curl_uv_socket {
 
 struct curl_uv {
         uv_loop_t *loop;
-        CURLM *multi; /* NULL after curl_uv_reset(), until the next transfer creates a new multi handle. */
+        CURLM *multi; /* nullptr after curl_uv_reset(), until the next transfer creates a new multi handle. */
         uv_timer_t timer, batch_timer;
         uint32_t max_batch_ms; /* Upper limit for batch_ms; 0 disables read batching. */
         uint32_t batch_ms; /* Current delay between reads. */
@@ -192,7 +192,7 @@ static struct curl_uv_socket *sock_open(struct curl_uv *cu, curl_socket_t fd)
 
         if (uv_poll_init_socket(cu->loop, &s->poll, fd) < 0) {
                 free(s);
-                return NULL;
+                return nullptr;
         }
         s->poll.data = s;
         s->cu = cu;
@@ -271,7 +271,7 @@ static CURLM *multi_new(struct curl_uv *cu)
         CURLM *m = curl_multi_init();
 
         if (!m)
-                return NULL;
+                return nullptr;
 #if CURL_AT_LEAST_VERSION(8, 20, 0)
         /* Keeps curl_multi_cleanup() from joining a hanging resolver thread on the event loop. Fails only if an
          * older library is loaded, for which CURLOPT_QUICK_EXIT is enough. */
@@ -284,7 +284,7 @@ static CURLM *multi_new(struct curl_uv *cu)
                 curl_multi_setopt(m, CURLMOPT_PIPELINING, (long)CURLPIPE_MULTIPLEX) == CURLM_OK)
                 return m;
         (void)curl_multi_cleanup(m);
-        return NULL;
+        return nullptr;
 }
 
 int curl_uv_new(struct curl_uv **ret, uv_loop_t *loop, void (*on_done)(void *ctx, CURL *easy, CURLcode code),
@@ -323,12 +323,12 @@ void curl_uv_start(struct curl_uv *cu)
 struct curl_uv *curl_uv_free(struct curl_uv *cu)
 {
         if (!cu)
-                return NULL;
+                return nullptr;
         assert(!cu->timer.loop); /* After curl_uv_start(), only curl_uv_close() may release @cu. */
         if (cu->multi)
                 (void)curl_multi_cleanup(cu->multi); /* Fails only for an invalid handle. */
         free(cu);
-        return NULL;
+        return nullptr;
 }
 
 static void multi_destroy(struct curl_uv *cu)
@@ -336,7 +336,7 @@ static void multi_destroy(struct curl_uv *cu)
         cu->destroying = true;
         if (cu->multi)
                 (void)curl_multi_cleanup(cu->multi); /* curl closes its sockets through on_close_socket(). */
-        cu->multi = NULL;
+        cu->multi = nullptr;
         while (cu->socks)
                 sock_close(cu->socks);
         (void)uv_timer_stop(&cu->timer);

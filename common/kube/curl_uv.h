@@ -20,7 +20,7 @@ int curl_uv_new(struct curl_uv **ret, uv_loop_t *loop, void (*on_done)(void *ctx
 /* Adds the timers to the event loop. Release @cu with curl_uv_close() after this call, and with
  * curl_uv_free() before. */
 void curl_uv_start(struct curl_uv *cu);
-struct curl_uv *curl_uv_free(struct curl_uv *cu); /* Accepts NULL; returns NULL. */
+struct curl_uv *curl_uv_free(struct curl_uv *cu); /* Accepts nullptr; returns nullptr. */
 /* Closes asynchronously. All transfers must have been removed first. */
 void curl_uv_close(struct curl_uv *cu, void (*closed)(void *ctx), void *ctx);
 

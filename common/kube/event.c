@@ -31,7 +31,7 @@
 
 struct events_write {
         struct events *ev;
-        struct event_entry *entry; /* The event being written; NULL if this struct is unused. */
+        struct event_entry *entry; /* The event being written; nullptr if this struct is unused. */
         struct kube_request *request;
 };
 
@@ -145,7 +145,7 @@ static void on_written(void *ctx, const struct kube_response *res)
         struct events_write *w = ctx;
         struct events *ev = w->ev;
 
-        w->request = NULL;
+        w->request = nullptr;
         finish_write(
                 ev, TAKE(w->entry), denied_classify_write(ev->k, &ev->permission, res), res->retry_after_s);
         if (!ev->closer.closing)
@@ -159,7 +159,7 @@ static int send_write(struct events *ev, struct events_write *w)
         const struct event_entry *e = w->entry;
         bool patch = event_entry_exists(e);
         struct kube_call call = { .method = patch ? "PATCH" : "POST",
-                .content_type = patch ? KUBE_MERGE_PATCH : NULL,
+                .content_type = patch ? KUBE_MERGE_PATCH : nullptr,
                 .on_done = on_written,
                 .ctx = w,
                 .verb = patch ? "patch" : "create",
@@ -168,7 +168,7 @@ static int send_write(struct events *ev, struct events_write *w)
         assert(!w->request);
         if (patch)
                 event_entry_name(e, &name);
-        kube_path(&path, "", "v1", event_entry_ns(e), "events", buf_str(&name), NULL);
+        kube_path(&path, "", "v1", event_entry_ns(e), "events", buf_str(&name), nullptr);
         event_entry_body(e, ev->component, ev->host, &body);
         call.path = buf_str(&path);
         call.body = buf_str(&body);
@@ -203,7 +203,7 @@ static void send_due_events(struct events *ev)
 
 static void init_metrics(struct events *ev, struct metrics *reg)
 {
-        struct metrics_family *f = NULL;
+        struct metrics_family *f = nullptr;
         const struct metric_def defs[] = {
                 { METRIC_COUNTER, "metallb_k8s_events_total",
                         "Kubernetes events by result: written, dropped by a limit, or failed.",
@@ -249,7 +249,7 @@ static size_t count_in_flight(const struct events *ev)
         size_t n = 0;
 
         for (size_t i = 0; i < MAX_IN_FLIGHT; i++)
-                n += ev->writes[i].entry != NULL;
+                n += ev->writes[i].entry != nullptr;
         return n;
 }
 

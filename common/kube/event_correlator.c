@@ -63,7 +63,7 @@ enum event_field {
 
 struct event_entry {
         struct event_digest key;
-        /* NUL-terminated strings, concatenated in the order of enum event_field; NULL in state
+        /* NUL-terminated strings, concatenated in the order of enum event_field; nullptr in state
          * ENTRY_CACHED. */
         char *fields;
         TAILQ_ENTRY(event_entry) link;
@@ -157,7 +157,7 @@ static void cache_entry(struct event_correlator *c, struct event_entry *e)
 {
         e->state = ENTRY_CACHED;
         free(e->fields);
-        e->fields = NULL;
+        e->fields = nullptr;
         TAILQ_INSERT_TAIL(&c->cached, e, link);
         if (++c->n_cached > EVENT_MAX_CACHED)
                 remove_entry(c, TAILQ_FIRST(&c->cached));
@@ -166,13 +166,13 @@ static void cache_entry(struct event_correlator *c, struct event_entry *e)
 struct event_correlator *event_correlator_free(struct event_correlator *c)
 {
         if (!c)
-                return NULL;
+                return nullptr;
         while (c->all.root)
                 remove_entry(c, container_of(c->all.root, struct event_entry, key.node));
         while (!STAILQ_EMPTY(&c->windows_by_start))
                 remove_oldest_window(c);
         free(c);
-        return NULL;
+        return nullptr;
 }
 
 /* ---- limits ---- */
@@ -334,7 +334,7 @@ int event_correlator_record(
         build_key(&key, spec, &object_len);
         digest = fnv_bytes(FNV_BASIS, key.p, key.len);
         node = tree_find(&c->all, &digest, value_cmp);
-        e = node ? container_of(node, struct event_entry, key.node) : NULL;
+        e = node ? container_of(node, struct event_entry, key.node) : nullptr;
         if (e && (e->state != ENTRY_CACHED || now_ms - e->recorded_ms < FORGET_MS)) {
                 count_repeat(c, e, now_ms, wall_ns, &key);
                 return 0;
@@ -372,7 +372,7 @@ struct event_entry *event_correlator_next(struct event_correlator *c, uint64_t n
         if (!e)
                 e = TAILQ_FIRST(&c->delayed);
         if (!e || event_correlator_deadline(c, now_ms) > now_ms)
-                return NULL;
+                return nullptr;
         leave_list(c, e);
         assert(c->tokens_ms >= TOKEN_MS); /* event_correlator_deadline() includes the wait for a token. */
         c->tokens_ms -= TOKEN_MS;

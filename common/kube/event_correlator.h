@@ -51,7 +51,8 @@ enum event_outcome {
 };
 
 struct event_correlator *event_correlator_new(void) MUST_CHECK;
-struct event_correlator *event_correlator_free(struct event_correlator *c); /* Accepts NULL; returns NULL. */
+/* Accepts nullptr; returns nullptr. */
+struct event_correlator *event_correlator_free(struct event_correlator *c);
 DEFINE_CLEANUP(struct event_correlator, event_correlator_free);
 
 /* Records one occurrence of an event. @now_ms is monotonic time and @wall_ns is Unix time. Returns 0 if the
@@ -61,8 +62,8 @@ int event_correlator_record(struct event_correlator *c, uint64_t now_ms, uint64_
 /* Returns the time at which event_correlator_next() will return an entry if nothing changes, or UINT64_MAX if
  * no write is pending. */
 uint64_t event_correlator_deadline(struct event_correlator *c, uint64_t now_ms);
-/* Returns an entry that is due to be written, or NULL. The entry is borrowed and is not returned again before
- * event_correlator_done() has been called for it. */
+/* Returns an entry that is due to be written, or nullptr. The entry is borrowed and is not returned again
+ * before event_correlator_done() has been called for it. */
 struct event_entry *event_correlator_next(struct event_correlator *c, uint64_t now_ms);
 /* Reports the outcome of writing @entry. @retry_after_s is the server's Retry-After value for EVENT_RETRY,
  * otherwise 0. Returns false if the write is abandoned. */

@@ -82,10 +82,11 @@ struct informer {
         LIST_ENTRY(informer) link; /* Entry in all_informers. */
         struct kube *k;
         struct informer_conf conf;
-        char *path, *query; /* Built from conf, whose strings must not be used later. @query may be NULL. */
+        /* Built from conf, whose strings must not be used later. @query may be nullptr. */
+        char *path, *query;
         struct store *store;
         enum informer_phase phase;
-        struct kube_request *request; /* The request in flight, or NULL. */
+        struct kube_request *request; /* The request in flight, or nullptr. */
         struct stream *stream; /* Parser for the response to that request. */
         /* While a request is in flight, the watchdog, which cancels a request that has stalled or a watch
          * that is due to end. Otherwise, times the delay before the next request. */
@@ -114,7 +115,7 @@ struct informer {
         bool is_restored;
         bool is_aborted; /* The request in flight was cancelled because etcd was restored. */
         char list_rv[128]; /* resourceVersion of the first page of the current list. */
-        char *continue_token; /* Token for the next page; NULL for the first page. */
+        char *continue_token; /* Token for the next page; nullptr for the first page. */
         unsigned pages;
         bool unpaged; /* List without pagination; set after a 410 between pages. */
         /* The current list contains an unreadable object with an unknown name, so no cached object can be
@@ -223,7 +224,7 @@ uint64_t informer_revision(const char *rv)
 {
         size_t n = strspn(rv, "0123456789");
 
-        return rv[n] == '\0' && n < 20 ? strtoull(rv, NULL, 10) : 0;
+        return rv[n] == '\0' && n < 20 ? strtoull(rv, nullptr, 10) : 0;
 }
 
 /* Reports a restore and returns true if the server's resourceVersion @rv is lower than @at_least. */
@@ -238,7 +239,7 @@ static bool detect_restore(struct informer *inf, const char *rv, uint64_t at_lea
 }
 
 /* Returns the lowest revision that a listed object can have without a restore. @known is the cached version
- * or NULL. An object that is not cached must be newer than the cache, unless it was unreadable before. */
+ * or nullptr. An object that is not cached must be newer than the cache, unless it was unreadable before. */
 static uint64_t min_listed_revision(const struct informer *inf, const struct object *known)
 {
         if (known)
@@ -254,7 +255,7 @@ static int upsert(struct informer *inf, const cJSON *json)
         const char *name = json_str_at(json, "metadata.name", "");
         const char *rv = json_str_at(json, "metadata.resourceVersion", "");
         const struct object *known = store_get(inf->store, ns, name);
-        struct object *o = NULL;
+        struct object *o = nullptr;
         int r;
 
         if (inf->phase == LISTING && detect_restore(inf, rv, min_listed_revision(inf, known)))
@@ -278,7 +279,7 @@ static void remove_object(struct informer *inf, const char *ns, const char *name
         struct object *old = store_remove(inf->store, ns, name);
 
         if (old)
-                notify_change(inf, old, NULL);
+                notify_change(inf, old, nullptr);
 }
 
 /* Returns the result for on_data: @r, or -ECANCELED if the owner closed the informer from a callback. */
@@ -290,7 +291,7 @@ static int cancel_if_closing(const struct informer *inf, int r)
 static int on_list_item(void *ctx, const char *bytes, size_t len, bool truncated)
 {
         struct informer *inf = ctx;
-        CLEANUP(json_deletep) cJSON *json = NULL;
+        CLEANUP(json_deletep) cJSON *json = nullptr;
         int r = truncated ? ERR_TOO_BIG : json_parse(&json, bytes, len);
 
         if (r < 0) {
@@ -345,7 +346,7 @@ static int on_error_event(struct informer *inf, const cJSON *status)
 static int on_event(struct informer *inf, const cJSON *event)
 {
         const char *type = json_str_at(event, "type", "");
-        const cJSON *obj = NULL;
+        const cJSON *obj = nullptr;
         int r = 0;
 
         if (json_obj(event, "object", &obj) < 0)
@@ -371,7 +372,7 @@ static int on_event(struct informer *inf, const cJSON *event)
 static int on_watch_item(void *ctx, const char *bytes, size_t len, bool truncated)
 {
         struct informer *inf = ctx;
-        CLEANUP(json_deletep) cJSON *json = NULL;
+        CLEANUP(json_deletep) cJSON *json = nullptr;
         int r = truncated ? ERR_TOO_BIG : json_parse(&json, bytes, len);
         bool is_passed_on;
 
@@ -601,7 +602,7 @@ static void list_complete(struct informer *inf)
         struct object *deleted;
 
         while (!inf->has_unnamed_object && !inf->closer.closing && (deleted = store_sweep(inf->store)))
-                notify_change(inf, deleted, NULL);
+                notify_change(inf, deleted, nullptr);
         if (inf->closer.closing)
                 return;
         save_rv(inf, inf->list_rv);
@@ -625,7 +626,7 @@ static void list_complete(struct informer *inf)
  * negative code (ERR_MALFORMED if the metadata is not valid list metadata). */
 static int page_done(struct informer *inf)
 {
-        CLEANUP(json_deletep) cJSON *json = NULL;
+        CLEANUP(json_deletep) cJSON *json = nullptr;
         size_t len = 0;
         const char *bytes = stream_metadata(inf->stream, &len), *rv, *continue_token;
         int r = bytes ? json_parse(&json, bytes, len) : ERR_MALFORMED;
@@ -673,7 +674,7 @@ static void list_ended(struct informer *inf, int code, const struct kube_respons
         if (needs_consistent_list(inf, code, res))
                 inf->rv[0] = '\0';
         if (code == ERR_GONE)
-                inf->unpaged = inf->continue_token != NULL;
+                inf->unpaged = inf->continue_token != nullptr;
         else if (inf->is_partial)
                 inf->unpaged = false;
         if (code == ERR_GONE || code == ERR_REJECTED || code == ERR_TOO_BIG)
@@ -721,9 +722,9 @@ static void watch_ended(struct informer *inf, int code, const struct kube_respon
 /* The check is the first step of a watch, so a failed check counts as a failed watch. */
 static void check_ended(struct informer *inf, int code, const struct kube_response *res)
 {
-        CLEANUP(json_deletep) cJSON *json = NULL;
+        CLEANUP(json_deletep) cJSON *json = nullptr;
         size_t len = 0;
-        const char *bytes = code == 0 ? stream_metadata(inf->stream, &len) : NULL;
+        const char *bytes = code == 0 ? stream_metadata(inf->stream, &len) : nullptr;
 
         if (code == 0)
                 code = bytes ? json_parse(&json, bytes, len) : ERR_MALFORMED;
@@ -747,7 +748,7 @@ static int on_data(void *ctx, const char *bytes, size_t len)
                 return -ECANCELED;
         inf->stats.last_contact_ms = uv_now(kube_loop(inf->k));
         if (inf->metrics.last_contact)
-                series_set(inf->metrics.last_contact, (double)time(NULL));
+                series_set(inf->metrics.last_contact, (double)time(nullptr));
         if (len == 0 && inf->phase == WATCHING) {
                 inf->watch_started_ms = inf->stats.last_contact_ms;
                 inf->is_polling = false;
@@ -770,7 +771,7 @@ static void on_done(void *ctx, const struct kube_response *res)
         struct informer *inf = ctx;
         int code = kube_response_code(res);
 
-        inf->request = NULL;
+        inf->request = nullptr;
         (void)uv_timer_stop(&inf->timer); /* Stops the watchdog. Cannot fail. */
         if (inf->watchdog_result != 0 && code == -ECANCELED)
                 code = MIN(inf->watchdog_result, 0);
@@ -822,12 +823,12 @@ static void conf_copy(struct informer *inf, const struct informer_conf *conf)
 {
         CLEANUP(buf_fini) struct buf path = BUF_INIT, query = BUF_INIT;
 
-        kube_resource_path(&path, conf->type, conf->ns, NULL, NULL);
+        kube_resource_path(&path, conf->type, conf->ns, nullptr, nullptr);
         buf_adds(&query, conf->query ? conf->query : "");
         buf_add_url(&query, conf->query_value ? conf->query_value : "");
         inf->conf = *conf;
         inf->path = buf_take(&path);
-        inf->query = conf->query ? buf_take(&query) : NULL;
+        inf->query = conf->query ? buf_take(&query) : nullptr;
         if (inf->conf.page_size == 0)
                 inf->conf.page_size = DEFAULT_PAGE_SIZE;
         if (inf->conf.stall_timeout_ms == 0)
@@ -842,14 +843,14 @@ static void conf_copy(struct informer *inf, const struct informer_conf *conf)
 static struct informer *informer_free(struct informer *inf)
 {
         if (!inf)
-                return NULL;
+                return nullptr;
         (void)store_free(inf->store);
         (void)stream_free(inf->stream);
         free(inf->continue_token);
         free(inf->path);
         free(inf->query);
         free(inf);
-        return NULL;
+        return nullptr;
 }
 DEFINE_CLEANUP(struct informer, informer_free);
 
@@ -874,7 +875,7 @@ int informer_new(struct informer **ret, struct kube *k, const struct informer_co
         conf_copy(inf, conf);
         inf->store = store_new();
         init_metrics(inf);
-        r = uv_random(NULL, NULL, &inf->rng.state, sizeof(inf->rng.state), 0, NULL);
+        r = uv_random(nullptr, nullptr, &inf->rng.state, sizeof(inf->rng.state), 0, nullptr);
         if (r == 0)
                 r = send_request(inf);
         if (r < 0)
@@ -912,7 +913,7 @@ void informer_report_restore(struct kube *k, const char *resource, uint64_t expe
                 require_relist(inf);
                 inf->rv[0] = '\0';
                 inf->is_restored = true;
-                inf->is_aborted = inf->request != NULL;
+                inf->is_aborted = inf->request != nullptr;
                 if (inf->request)
                         kube_cancel(inf->request);
                 else
@@ -964,7 +965,7 @@ const struct object **informer_list(const struct informer *inf, size_t *ret_n)
 const struct object **informer_by_name(const struct informer *inf, size_t *ret_n)
 {
         *ret_n = inf ? informer_count(inf) : 0;
-        return inf ? store_by_name(inf->store) : NULL;
+        return inf ? store_by_name(inf->store) : nullptr;
 }
 
 void informer_get_stats(const struct informer *inf, struct informer_stats *ret)

@@ -34,9 +34,9 @@ struct informer;
 
 struct informer_conf { /* informer_new() copies this struct and its strings. */
         const struct resource_type *type; /* Must be static. */
-        const char *ns; /* NULL for all namespaces, and for a cluster-scoped type. */
-        /* Extra query parameters, already URL-escaped; may be NULL. @query_value is escaped and appended, unless it
-         * is NULL. */
+        const char *ns; /* nullptr for all namespaces, and for a cluster-scoped type. */
+        /* Extra query parameters, already URL-escaped; may be nullptr. @query_value is escaped and appended,
+         * unless it is nullptr. */
         const char *query, *query_value;
         object_decode_fn decode;
         unsigned page_size; /* Objects per page of a paginated list; 0 means 500. */
@@ -50,10 +50,10 @@ struct informer_conf { /* informer_new() copies this struct and its strings. */
         unsigned idle_timeout_ms;
         /* Maximum size of one object's JSON in bytes; 0 means 2 MiB (etcd's own limit is 1.5 MiB). */
         size_t max_object;
-        /* Reports an added (@old is NULL), updated or deleted (@now is NULL) object. @old is freed after the
-         * call; @now stays valid in the cache until the object changes again. During a list or relist,
-         * changes are reported one by one as the objects arrive, and deletions are reported at the end. An
-         * object with the same resourceVersion as the cached copy is not reported. */
+        /* Reports an added (@old is nullptr), updated or deleted (@now is nullptr) object. @old is freed
+         * after the call; @now stays valid in the cache until the object changes again. During a list or
+         * relist, changes are reported one by one as the objects arrive, and deletions are reported at the
+         * end. An object with the same resourceVersion as the cached copy is not reported. */
         void (*on_change)(void *ctx, const struct object *old, const struct object *now);
         /* Optional. Receives the JSON text of each watch event, after on_change(). @rv is the resourceVersion
          * of the event's object. Large objects are omitted. */
@@ -82,7 +82,7 @@ struct informer_conf { /* informer_new() copies this struct and its strings. */
 
 /* Starts the first list. Returns 0, -ECANCELED if @k is closing, or the error of uv_random(). */
 int informer_new(struct informer **ret, struct kube *k, const struct informer_conf *conf) MUST_CHECK;
-/* Closes asynchronously: @closed, which may be NULL, is called once after @inf has been freed. The
+/* Closes asynchronously: @closed, which may be nullptr, is called once after @inf has been freed. The
  * cached objects are freed without calls to on_change(), so the owner must drop all pointers to them,
  * including pointers from a list that never completed. */
 void informer_close(struct informer *inf, void (*closed)(void *ctx), void *ctx);
@@ -94,16 +94,17 @@ uint64_t informer_revision(const char *rv);
 void informer_report_restore(struct kube *k, const char *resource, uint64_t expected, uint64_t found);
 
 bool informer_is_synced(const struct informer *inf);
-/* Returns NULL if the object is not in the cache. */
+/* Returns nullptr if the object is not in the cache. */
 const struct object *informer_get(const struct informer *inf, const char *ns, const char *name);
 size_t informer_count(const struct informer *inf);
 /* Calls @fn for each cached object in unspecified order. The cache must not change during the iteration. A
  * non-zero result from @fn stops the iteration and is returned. */
 int informer_each(const struct informer *inf, int (*fn)(void *ctx, const struct object *o), void *ctx);
 /* Returns an array of the cached objects in unspecified order. The caller frees the array but not the
- * objects. The array is empty if @inf is NULL. */
+ * objects. The array is empty if @inf is nullptr. */
 const struct object **informer_list(const struct informer *inf, size_t *ret_n) MUST_CHECK;
-/* Like informer_list(), but sorted by name, and the array is borrowed like its objects. It is NULL if @inf is. */
+/* Like informer_list(), but sorted by name, and the array is borrowed like its objects. It is nullptr if @inf
+ * is. */
 const struct object **informer_by_name(const struct informer *inf, size_t *ret_n) MUST_CHECK;
 
 struct informer_stats {

@@ -29,7 +29,7 @@ bool kube_status_is_2xx(int status);
 struct kube_transport {
         char *base_url; /* Server URL, to which the request path is appended. */
         /* CURLOPT_CONNECT_TO entry ("name:port:host:port") if the TLS server name differs from the host;
-         * otherwise NULL. */
+         * otherwise nullptr. */
         struct curl_slist *connect_to;
         char *host_header; /* Host header for the real host; set only together with connect_to. */
         char *host; /* The server's "host:port". */
@@ -38,9 +38,9 @@ struct kube_transport {
         char fallback_addr[IP_TEXT_MAX + 8];
         char *user_agent;
         struct proxy proxy;
-        char *proxy_userinfo; /* NUL-terminated copy of proxy.userinfo, or NULL. */
+        char *proxy_userinfo; /* NUL-terminated copy of proxy.userinfo, or nullptr. */
         char proxy_note[128]; /* See kube_proxy_note(). */
-        /* Trusted CAs if the configuration has none. Each is NULL for libcurl's default. */
+        /* Trusted CAs if the configuration has none. Each is nullptr for libcurl's default. */
         const char *system_ca_file, *system_ca_dirs;
         bool is_tls;
         const struct kube_conf *conf;
@@ -63,7 +63,7 @@ void kube_transport_fini(struct kube_transport *t);
 void kube_transport_trim_idle(struct kube_transport *t);
 /* Ensures that no existing handle is reused. Call this when the credentials have changed. */
 void kube_transport_invalidate_handles(struct kube_transport *t);
-/* Creates a curl handle with the shared settings and the current credentials. Returns NULL on failure. */
+/* Creates a curl handle with the shared settings and the current credentials. Returns nullptr on failure. */
 CURL *kube_transport_new_handle(const struct kube_transport *t);
 
 /* ---- request.c ---- */

@@ -40,8 +40,8 @@ struct kube_limits { /* A field that is 0 takes the default shown in brackets. *
         size_t max_response; /* Maximum size in bytes of a response body that is not streamed [1 MiB]. */
 };
 
-/* Creates a client. Copies @conf and @limits; NULL for @limits selects all defaults. @reg is the registry for
- * the API request metrics and may be NULL. */
+/* Creates a client. Copies @conf and @limits; nullptr for @limits selects all defaults. @reg is the registry
+ * for the API request metrics and may be nullptr. */
 int kube_new(struct kube **ret, uv_loop_t *loop, const struct kube_conf *conf,
         const struct kube_limits *limits, struct metrics *reg, struct err *e) MUST_CHECK;
 /* Closes the client asynchronously. Every open request completes once with -ECANCELED, then @k is freed and
@@ -70,7 +70,7 @@ const char *kube_server(const struct kube *k);
  * proxy is used. The error of a kube_response already has it where the proxy may be the cause. */
 const char *kube_proxy_note(const struct kube *k);
 uv_loop_t *kube_loop(const struct kube *k);
-struct metrics *kube_metrics(const struct kube *k); /* The registry passed to kube_new(); may be NULL. */
+struct metrics *kube_metrics(const struct kube *k); /* The registry passed to kube_new(); may be nullptr. */
 /* True if the server is responding. Any HTTP response sets this, whatever its status; a request that fails
  * without a response clears it. */
 bool kube_reachable(const struct kube *k);
@@ -120,8 +120,8 @@ struct kube_request; /* Owned by the client until the request completes. */
 struct kube_call { /* Describes a request. kube_send() copies the contents. */
         const char *method; /* "GET", "POST", "PUT", "PATCH" or "DELETE". */
         const char *path; /* Path and query ("/api/v1/..."), already URL-escaped. */
-        const char *content_type; /* Content type of the body; NULL means application/json. */
-        const char *body; /* Request body; NULL if there is none. */
+        const char *content_type; /* Content type of the body; nullptr means application/json. */
+        const char *body; /* Request body; nullptr if there is none. */
         size_t body_len;
         unsigned timeout_ms; /* Timeout, measured from when the request is sent; 0 means limits.request_ms. */
         /* Streams the response body to on_data. A stream has no overall timeout and does not count towards
@@ -143,12 +143,12 @@ struct kube_call { /* Describes a request. kube_send() copies the contents. */
         /* Called exactly once and always from the event loop. After kube_cancel(), the code is -ECANCELED. */
         void (*on_done)(void *ctx, const struct kube_response *res);
         void *ctx;
-        /* Metric labels such as "patch" and "services". Must be static strings or NULL. */
+        /* Metric labels such as "patch" and "services". Must be static strings or nullptr. */
         const char *verb, *resource;
 };
 
-/* Queues a request. Returns 0, -ENOBUFS, or -ECANCELED if the client is closing. @ret may be NULL; the handle
- * in *ret is valid until on_done is called. */
+/* Queues a request. Returns 0, -ENOBUFS, or -ECANCELED if the client is closing. @ret may be nullptr; the
+ * handle in *ret is valid until on_done is called. */
 int kube_send(struct kube *k, struct kube_request **ret, const struct kube_call *call) MUST_CHECK;
 /* Aborts a request whose on_done has not been called yet. on_done is still called, with -ECANCELED. A write
  * that was already sent may still be applied by the server. */

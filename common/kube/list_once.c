@@ -114,7 +114,7 @@ int list_once_new(struct list_once **ret, struct kube *k, const struct list_once
                 r = start_informer(&l->collections[l->n], &specs[l->n]);
         }
         if (r < 0) {
-                list_once_close(l, NULL, NULL); /* The struct is freed later, from the event loop. */
+                list_once_close(l, nullptr, nullptr); /* The struct is freed later, from the event loop. */
                 return r;
         }
         uv_timer_start(&l->timer, on_timer, timeout_ms, 0);
@@ -124,7 +124,7 @@ int list_once_new(struct list_once **ret, struct kube *k, const struct list_once
 
 const struct informer *list_once_informer(const struct list_once *l, size_t i)
 {
-        return i < l->n && l->collections[i].listed ? l->collections[i].inf : NULL;
+        return i < l->n && l->collections[i].listed ? l->collections[i].inf : nullptr;
 }
 
 bool list_once_is_unavailable(const struct list_once *l, size_t i)

@@ -22,10 +22,10 @@ struct list_once_spec { /* Describes one collection to list. See struct informer
  * list_once_informer(). @done is not called after list_once_close(). */
 int list_once_new(struct list_once **ret, struct kube *k, const struct list_once_spec *specs, size_t n,
         unsigned timeout_ms, void (*done)(void *ctx, bool ok), void *ctx) MUST_CHECK;
-/* Frees @l asynchronously, then calls @closed, which may be NULL. May be called from the done callback. */
+/* Frees @l asynchronously, then calls @closed, which may be nullptr. May be called from the done callback. */
 void list_once_close(struct list_once *l, void (*closed)(void *ctx), void *ctx);
 
-/* Returns the informer that holds collection @i, or NULL if that list is not complete. Valid until
+/* Returns the informer that holds collection @i, or nullptr if that list is not complete. Valid until
  * list_once_close(). */
 const struct informer *list_once_informer(const struct list_once *l, size_t i);
 /* True if RBAC denies listing collection @i or the resource type does not exist. */

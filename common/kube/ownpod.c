@@ -26,7 +26,7 @@ struct ownpod {
         struct rng rng;
         struct permission_state permission;
         bool logged;
-        bool failure_notified; /* on_uid has already been called with NULL. */
+        bool failure_notified; /* on_uid has already been called with nullptr. */
         struct closer closer;
 };
 
@@ -57,18 +57,18 @@ static void on_lookup_failed(struct ownpod *p, int code, const struct kube_respo
         }
         if (!p->failure_notified) {
                 p->failure_notified = true;
-                p->on_uid(p->ctx, NULL);
+                p->on_uid(p->ctx, nullptr);
         }
 }
 
 static void on_done(void *ctx, const struct kube_response *res)
 {
-        CLEANUP(json_deletep) cJSON *tree = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
         struct ownpod *p = ctx;
         int code = kube_response_code(res);
         const char *uid = "";
 
-        p->request = NULL;
+        p->request = nullptr;
         if (code == 0 && json_parse(&tree, res->body, res->len) == 0)
                 uid = json_str_at(tree, "metadata.uid", "");
         if (!p->closer.closing && uid[0] != '\0')
@@ -113,7 +113,7 @@ struct ownpod *ownpod_new(const struct ownpod_conf *conf)
         p->ctx = conf->ctx;
         p->backoff = (struct backoff){ .base_ms = 1000, .cap_ms = 300000 };
         p->rng.state = uv_hrtime() ^ (uint64_t)getpid();
-        kube_path(&path, "", "v1", conf->ns, "pods", conf->pod, NULL);
+        kube_path(&path, "", "v1", conf->ns, "pods", conf->pod, nullptr);
         p->path = buf_take(&path);
         p->pod = xstrdup(conf->pod);
         (void)uv_timer_init(kube_loop(conf->kube), &p->timer); /* Cannot fail. */

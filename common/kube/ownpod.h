@@ -12,8 +12,8 @@ struct ownpod;
 struct ownpod_conf { /* Copied by ownpod_new(). */
         struct kube *kube;
         const char *ns, *pod;
-        /* Called once with the @uid. Before that, the callback may be called at most once with NULL, meaning
-         * that the server responded but did not return a UID. */
+        /* Called once with the @uid. Before that, the callback may be called at most once with nullptr,
+         * meaning that the server responded but did not return a UID. */
         void (*on_uid)(void *ctx, const char *uid);
         void *ctx;
 };

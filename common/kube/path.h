@@ -6,7 +6,7 @@
 
 /* Appends the escaped path "/apis/<group>/<version>/namespaces/<ns>/<resource>/<name>/<subresource>" to @out.
  * If @group is "" (the core group), the path starts with "/api/<version>". @ns, @name and @subresource are
- * omitted if they are "" or NULL. */
+ * omitted if they are "" or nullptr. */
 void kube_path(struct buf *out, const char *group, const char *version, const char *ns, const char *resource,
         const char *name, const char *subresource);
 /* Like kube_path(), with the names of @type. */

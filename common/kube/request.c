@@ -40,18 +40,18 @@ static void free_handle(struct kube_request *r)
                 curl_easy_cleanup(r->easy);
         curl_slist_free_all(r->headers);
         curl_slist_free_all(r->connect_to);
-        r->easy = NULL;
-        r->headers = r->connect_to = NULL;
+        r->easy = nullptr;
+        r->headers = r->connect_to = nullptr;
 }
 
 struct kube_request *kube_request_free(struct kube_request *r)
 {
         if (!r)
-                return NULL;
+                return nullptr;
         free_handle(r);
         buf_fini(&r->body);
         free(r);
-        return NULL;
+        return nullptr;
 }
 
 /* ---- receiving ---- */
@@ -197,14 +197,16 @@ static bool build_connect_to(struct kube_request *r, const struct kube_transport
 /* Clears every option that points into the finished request. Returns false on failure. */
 static bool clear_request_options(CURL *h)
 {
-        return curl_easy_setopt(h, CURLOPT_HTTPHEADER, NULL) == CURLE_OK &&
-                curl_easy_setopt(h, CURLOPT_CONNECT_TO, NULL) == CURLE_OK &&
-                curl_easy_setopt(h, CURLOPT_POSTFIELDS, NULL) == CURLE_OK &&
+        void *const none = nullptr; /* The type checks in curl.h do not know nullptr_t. */
+
+        return curl_easy_setopt(h, CURLOPT_HTTPHEADER, none) == CURLE_OK &&
+                curl_easy_setopt(h, CURLOPT_CONNECT_TO, none) == CURLE_OK &&
+                curl_easy_setopt(h, CURLOPT_POSTFIELDS, none) == CURLE_OK &&
                 curl_easy_setopt(h, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)-1) == CURLE_OK &&
-                curl_easy_setopt(h, CURLOPT_ERRORBUFFER, NULL) == CURLE_OK &&
-                curl_easy_setopt(h, CURLOPT_PRIVATE, NULL) == CURLE_OK &&
-                curl_easy_setopt(h, CURLOPT_HEADERDATA, NULL) == CURLE_OK &&
-                curl_easy_setopt(h, CURLOPT_WRITEDATA, NULL) == CURLE_OK;
+                curl_easy_setopt(h, CURLOPT_ERRORBUFFER, none) == CURLE_OK &&
+                curl_easy_setopt(h, CURLOPT_PRIVATE, none) == CURLE_OK &&
+                curl_easy_setopt(h, CURLOPT_HEADERDATA, none) == CURLE_OK &&
+                curl_easy_setopt(h, CURLOPT_WRITEDATA, none) == CURLE_OK;
 }
 
 /* Caches the handle for reuse. Only call this after a successful transfer, because a failed transfer may
@@ -286,7 +288,7 @@ static void add_proxy_note(struct kube_request *r)
  * message. */
 static void read_error_message(struct kube_request *r)
 {
-        CLEANUP(json_deletep) cJSON *tree = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
         const char *message = "";
 
         if (r->body.len > 0 && json_parse(&tree, r->body.p, r->body.len) == 0)

@@ -14,7 +14,7 @@
 #define SLOTS_MIN 16u
 
 struct store_slot {
-        struct object *o; /* NULL if the slot is free. */
+        struct object *o; /* nullptr if the slot is free. */
         uint32_t hash, generation;
 };
 
@@ -24,7 +24,8 @@ struct store {
         size_t n; /* Number of objects; at most three quarters of n_slots. */
         size_t sweep_index; /* Slot at which store_sweep() continues. */
         uint32_t generation;
-        const struct object **by_name; /* The result of store_by_name(); NULL if it must be sorted again. */
+        /* The result of store_by_name(); nullptr if it must be sorted again. */
+        const struct object **by_name;
 };
 
 static uint32_t hash_of(const char *ns, const char *name)
@@ -40,23 +41,23 @@ struct store *store_new(void)
 struct store *store_free(struct store *s)
 {
         if (!s)
-                return NULL;
+                return nullptr;
         for (size_t i = 0; i < s->n_slots; i++)
                 (void)object_free(s->slots[i].o);
         free(s->slots);
         free(s->by_name);
         free(s);
-        return NULL;
+        return nullptr;
 }
 
-/* Returns the slot that holds the object, or the free slot at which the search ended. Returns NULL if no
+/* Returns the slot that holds the object, or the free slot at which the search ended. Returns nullptr if no
  * slots have been allocated yet. */
 static struct store_slot *probe_slot(const struct store *s, const char *ns, const char *name, uint32_t hash)
 {
         size_t mask = s->n_slots - 1;
 
         if (s->n_slots == 0)
-                return NULL;
+                return nullptr;
         assert(s->n < s->n_slots); /* The search ends only if there is a free slot. */
         for (size_t at = hash & mask;; at = (at + 1) & mask) {
                 struct store_slot *e = &s->slots[at];
@@ -70,7 +71,7 @@ static struct store_slot *find(const struct store *s, const char *ns, const char
 {
         struct store_slot *e = probe_slot(s, ns, name, hash_of(ns, name));
 
-        return e && e->o ? e : NULL;
+        return e && e->o ? e : nullptr;
 }
 
 /* Grows the table if needed, so that one more object fits. */
@@ -136,7 +137,7 @@ struct object *store_put(struct store *s, struct object *o)
 {
         uint32_t hash = hash_of(o->ns, o->name);
         struct store_slot *e = probe_slot(s, o->ns, o->name, hash);
-        struct object *old = e ? e->o : NULL;
+        struct object *old = e ? e->o : nullptr;
 
         if (old) {
                 replace_in_order(s, o);
@@ -154,7 +155,7 @@ const struct object *store_get(const struct store *s, const char *ns, const char
 {
         const struct store_slot *e = find(s, ns, name);
 
-        return e ? e->o : NULL;
+        return e ? e->o : nullptr;
 }
 
 static struct object *remove_slot(struct store *s, struct store_slot *e)
@@ -171,7 +172,7 @@ static struct object *remove_slot(struct store *s, struct store_slot *e)
                 s->slots[hole] = s->slots[at];
                 hole = at;
         }
-        s->slots[hole].o = NULL;
+        s->slots[hole].o = nullptr;
         free(TAKE(s->by_name));
         s->n--;
         return o;
@@ -181,7 +182,7 @@ struct object *store_remove(struct store *s, const char *ns, const char *name)
 {
         struct store_slot *e = find(s, ns, name);
 
-        return e ? remove_slot(s, e) : NULL;
+        return e ? remove_slot(s, e) : nullptr;
 }
 
 size_t store_count(const struct store *s)
@@ -211,7 +212,7 @@ bool store_mark_seen(struct store *s, const char *ns, const char *name)
 
         if (e)
                 e->generation = s->generation;
-        return e != NULL;
+        return e != nullptr;
 }
 
 /* The index does not advance after a removal, because the removal may shift an unvisited entry into the same
@@ -224,5 +225,5 @@ struct object *store_sweep(struct store *s)
                 if (e->o && e->generation != s->generation)
                         return remove_slot(s, e);
         }
-        return NULL;
+        return nullptr;
 }

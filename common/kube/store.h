@@ -9,16 +9,16 @@
 struct store;
 
 struct store *store_new(void) MUST_CHECK;
-/* Frees the store and all its objects. Accepts NULL; returns NULL. */
+/* Frees the store and all its objects. Accepts nullptr; returns nullptr. */
 struct store *store_free(struct store *s);
 DEFINE_CLEANUP(struct store, store_free);
 
 /* Adds or replaces an object and marks it as seen. The store then owns @o. Returns the replaced object, which
- * the caller now owns, or NULL. */
+ * the caller now owns, or nullptr. */
 struct object *store_put(struct store *s, struct object *o) MUST_CHECK;
-/* Returns NULL if not found. */
+/* Returns nullptr if not found. */
 const struct object *store_get(const struct store *s, const char *ns, const char *name);
-/* Removes an object and passes its ownership to the caller. Returns NULL if not found. */
+/* Removes an object and passes its ownership to the caller. Returns nullptr if not found. */
 struct object *store_remove(struct store *s, const char *ns, const char *name);
 size_t store_count(const struct store *s);
 int store_each(const struct store *s, int (*fn)(void *ctx, const struct object *o), void *ctx);
@@ -29,6 +29,6 @@ const struct object **store_by_name(struct store *s);
 void store_begin_list(struct store *s);
 /* Marks an object as seen without replacing it. Returns false if the object is not in the store. */
 bool store_mark_seen(struct store *s, const char *ns, const char *name);
-/* Removes and returns one object that has not been seen since store_begin_list(), or NULL if none is left.
+/* Removes and returns one object that has not been seen since store_begin_list(), or nullptr if none is left.
  * Repeated calls make a single pass over the table, so the store must not be changed between the calls. */
 struct object *store_sweep(struct store *s);

@@ -57,9 +57,9 @@ struct stream {
         void *ctx;
         struct buf object, metadata;
         bool has_metadata;
-        const struct json_mask *mask; /* Of a list item or a watch event; may be NULL. */
+        const struct json_mask *mask; /* Of a list item or a watch event; may be nullptr. */
         struct json_mask event_mask, event_members[3];
-        struct json_pruner *pruner; /* Not NULL while the current object is being reduced. */
+        struct json_pruner *pruner; /* Not nullptr while the current object is being reduced. */
 };
 
 struct stream *stream_new(enum stream_mode mode, size_t max_object,
@@ -77,12 +77,12 @@ struct stream *stream_new(enum stream_mode mode, size_t max_object,
 struct stream *stream_free(struct stream *s)
 {
         if (!s)
-                return NULL;
+                return nullptr;
         buf_fini(&s->object);
         buf_fini(&s->metadata);
         free(s->pruner);
         free(s);
-        return NULL;
+        return nullptr;
 }
 
 void stream_set_mask(struct stream *s, const struct json_mask *mask)
@@ -100,7 +100,7 @@ void stream_set_mask(struct stream *s, const struct json_mask *mask)
 
 bool stream_is_pruned(const struct stream *s)
 {
-        return s->pruner != NULL;
+        return s->pruner != nullptr;
 }
 
 static void prune(struct stream *s, const char *bytes, size_t len)
@@ -227,15 +227,15 @@ static size_t value_scan(struct stream_value *v, const char *bytes, size_t len, 
         return len;
 }
 
-/* Returns the position just after the bracket that closes the bracket at @p, or NULL if that bracket is not
- * closed before @end. */
+/* Returns the position just after the bracket that closes the bracket at @p, or nullptr if that bracket is
+ * not closed before @end. */
 static char *skip_brackets(char *p, const char *end)
 {
         struct stream_value v = { .capture = CAPTURE_NONE };
         bool done;
         size_t n = value_scan(&v, p, (size_t)(end - p), &done);
 
-        return done ? p + n : NULL;
+        return done ? p + n : nullptr;
 }
 
 /* True if the managedFields list between @p and @end shows that a field manager other than this controller
@@ -244,7 +244,7 @@ static bool has_foreign_ingress(const char *p, const char *end)
 {
         static const char ingress[] = "\"f:ingress\"",
                           entry[] = "{\"manager\":", own_manager[] = "\"controller\"";
-        const char *field = memmem(p, (size_t)(end - p), ingress, strlen(ingress)), *manager = NULL;
+        const char *field = memmem(p, (size_t)(end - p), ingress, strlen(ingress)), *manager = nullptr;
 
         while (field && (p = memmem(p, (size_t)(field - p), entry, strlen(entry))))
                 manager = p += strlen(entry);
@@ -258,7 +258,7 @@ static size_t strip_managed_fields(struct buf *b)
 {
         static const char name[] = "\"managedFields\":[";
         char *end = b->p + b->len, *at = memmem(b->p, b->len, name, sizeof(name) - 1);
-        char *list = at ? at + sizeof(name) - 2 : NULL, *after = list ? skip_brackets(list, end) : NULL;
+        char *list = at ? at + sizeof(name) - 2 : nullptr, *after = list ? skip_brackets(list, end) : nullptr;
 
         if (!after || has_foreign_ingress(list, after))
                 return b->len;
@@ -423,7 +423,7 @@ int stream_end(const struct stream *s)
 const char *stream_metadata(const struct stream *s, size_t *ret_len)
 {
         if (!s->has_metadata)
-                return NULL;
+                return nullptr;
         *ret_len = s->metadata.len;
         return s->metadata.p;
 }

@@ -38,8 +38,8 @@ struct stream *stream_new(enum stream_mode mode, size_t max_object,
 struct stream *stream_free(struct stream *s);
 DEFINE_CLEANUP(struct stream, stream_free);
 
-/* Reduces an object to @mask, which may be NULL, if it exceeds STREAM_WHOLE_MAX or is nested too deeply for
- * json_parse(). The size limit of the reduced object is STREAM_PRUNED_MAX. */
+/* Reduces an object to @mask, which may be nullptr, if it exceeds STREAM_WHOLE_MAX or is nested too deeply
+ * for json_parse(). The size limit of the reduced object is STREAM_PRUNED_MAX. */
 void stream_set_mask(struct stream *s, const struct json_mask *mask);
 /* True if the object that is being delivered was reduced. It must not be written back then. */
 bool stream_is_pruned(const struct stream *s);
@@ -50,5 +50,6 @@ int stream_write(struct stream *s, const char *bytes, size_t len) MUST_CHECK;
 /* Checks whether the input may end here. Returns 0 if no object is partly read and, in list mode, the
  * document is complete. Otherwise returns the sticky error or ERR_MALFORMED. */
 int stream_end(const struct stream *s) MUST_CHECK;
-/* In list mode, returns the borrowed JSON text of the "metadata" object, or NULL if it has not been read. */
+/* In list mode, returns the borrowed JSON text of the "metadata" object, or nullptr if it has not been
+ * read. */
 const char *stream_metadata(const struct stream *s, size_t *ret_len);

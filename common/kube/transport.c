@@ -12,13 +12,13 @@
 
 /* ---- server address and lifecycle ---- */
 
-/* Returns a part of @u, or NULL if @u does not have it. Free the result with free(). */
+/* Returns a part of @u, or nullptr if @u does not have it. Free the result with free(). */
 static char *url_part(CURLU *u, CURLUPart part, unsigned flags)
 {
-        char *text = NULL, *copy;
+        char *text = nullptr, *copy;
 
         if (curl_url_get(u, part, &text, flags) != CURLUE_OK)
-                return NULL;
+                return nullptr;
         copy = xstrdup(text);
         curl_free(text);
         return copy;
@@ -36,7 +36,7 @@ static int set_tls_server_name(struct kube_transport *t, CURLU *u, const char *p
         if (!t->base_url)
                 return err_set(e, -EINVAL, "tls-server-name \"%.100s\" is not a valid host name", name);
         buf_addf(&to, "%s:%s:%s", name, port, t->host);
-        t->connect_to = curl_slist_append(NULL, buf_str(&to));
+        t->connect_to = curl_slist_append(nullptr, buf_str(&to));
         if (!t->connect_to)
                 alloc_failed();
         buf_addf(&host_header, "Host: %s", t->host);
@@ -65,7 +65,7 @@ static int set_proxy(struct kube_transport *t, const char *host, const char *por
 /* Sets the host, the proxy and the base URL. @u is an empty URL handle. */
 static int set_server(struct kube_transport *t, CURLU *u, struct err *e)
 {
-        CLEANUP(freep) char *host = NULL, *port = NULL;
+        CLEANUP(freep) char *host = nullptr, *port = nullptr;
         struct buf both = BUF_INIT;
         int r;
 
@@ -92,8 +92,8 @@ static void set_system_cas(struct kube_transport *t)
         const char *file = getenv("SSL_CERT_FILE"), *dirs = getenv("SSL_CERT_DIR");
         const bool has_file = file && access(file, R_OK) == 0, has_dirs = dirs && dirs[0] != '\0';
 
-        t->system_ca_file = has_file ? file : NULL;
-        t->system_ca_dirs = has_dirs ? dirs : NULL;
+        t->system_ca_file = has_file ? file : nullptr;
+        t->system_ca_dirs = has_dirs ? dirs : nullptr;
 }
 
 int kube_transport_init(struct kube_transport *ret, const struct kube_conf *conf, const struct creds *creds,
@@ -151,7 +151,7 @@ void kube_transport_fini(struct kube_transport *t)
         free(t->host_header);
         free(t->user_agent);
         free(t->proxy_userinfo);
-        *t = (struct kube_transport){ .base_url = NULL };
+        *t = (struct kube_transport){ .base_url = nullptr };
 }
 
 /* ---- new curl handles ---- */
@@ -176,12 +176,12 @@ static bool set_ca_dirs(CURL *easy, const char *dirs)
 
 /* Sets the CAs that the server and an https:// proxy are verified with. client-go uses the same for both.
  *
- * If the configuration names a CA, only that CA is trusted. A blob replaces libcurl's default file of CAs, but
- * not its default directory. That becomes a path without certificates, because NULL restores the default in
- * newer versions of libcurl.
+ * If the configuration names a CA, only that CA is trusted. A blob replaces libcurl's default file of CAs,
+ * but not its default directory. That becomes a path without certificates, because nullptr restores the
+ * default in newer versions of libcurl.
  *
- * Otherwise only what the environment names is set. Some builds of libcurl, such as that of Nix, use OpenSSL's CAs, but only
- * if neither a file nor a directory is set. */
+ * Otherwise only what the environment names is set. Some builds of libcurl, such as that of Nix, use
+ * OpenSSL's CAs, but only if neither a file nor a directory is set. */
 static bool build_trust(CURL *easy, const struct kube_transport *t)
 {
         const char *ca = creds_text(t->creds, CREDS_CA);
@@ -203,7 +203,7 @@ static bool build_tls(CURL *easy, const struct kube_transport *t)
         return build_trust(easy, t) &&
                 set_blob(easy, CURLOPT_SSLCERT_BLOB, creds_text(t->creds, CREDS_CERT)) &&
                 set_blob(easy, CURLOPT_SSLKEY_BLOB, creds_text(t->creds, CREDS_KEY)) &&
-                /* Set an empty password, because curl dereferences NULL if the key is encrypted and no
+                /* Set an empty password, because curl dereferences nullptr if the key is encrypted and no
                  * password is set. */
                 curl_easy_setopt(easy, CURLOPT_KEYPASSWD, "") == CURLE_OK &&
                 curl_easy_setopt(easy, CURLOPT_SSL_VERIFYPEER, verify) == CURLE_OK &&
@@ -256,6 +256,6 @@ CURL *kube_transport_new_handle(const struct kube_transport *t)
 
         if (h && build_transport(h, t) && build_tls(h, t))
                 return h;
-        curl_easy_cleanup(h); /* Accepts NULL. */
-        return NULL;
+        curl_easy_cleanup(h); /* Accepts nullptr. */
+        return nullptr;
 }

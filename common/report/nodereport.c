@@ -29,7 +29,7 @@ const struct nodereport_watched *nodereport_find_watched(const struct nodereport
         for (size_t i = 0; i < r->n_watched; i++)
                 if (strcmp(r->watched[i].name, node) == 0)
                         return &r->watched[i];
-        return NULL;
+        return nullptr;
 }
 
 /* ---- Encoding ---- */
@@ -333,13 +333,13 @@ static bool mac_parse(uint8_t out[static 6], const char *text)
 }
 
 /* Stores the JSON array @key in *@ret and allocates one element of @size bytes per array item. Returns the
- * elements, or NULL if the array is absent or empty. */
+ * elements, or nullptr if the array is absent or empty. */
 static void *alloc_for_list(
         struct arena *a, const cJSON *obj, const char *key, size_t size, const cJSON **ret)
 {
-        *ret = NULL;
+        *ret = nullptr;
         if (json_arr(obj, key, ret) < 0)
-                return NULL;
+                return nullptr;
         return arena_calloc(a, (size_t)cJSON_GetArraySize(*ret), size);
 }
 
@@ -427,7 +427,7 @@ static void get_subnets(struct nodereport_link *l, struct arena *a, const cJSON 
         l->subnets = alloc_for_list(a, item, "nets", sizeof(*l->subnets), &list);
         cJSON_ArrayForEach (net, list) {
                 if (cJSON_IsString(net) &&
-                        ip_prefix_parse(&l->subnets[l->n_subnets], net->valuestring, NULL) == 0)
+                        ip_prefix_parse(&l->subnets[l->n_subnets], net->valuestring, nullptr) == 0)
                         l->n_subnets++;
         }
 }
@@ -530,10 +530,10 @@ static void get_speaker_nodes(struct nodereport *r, struct arena *a, const cJSON
 
 int nodereport_decode(struct nodereport *ret, struct arena *a, const char *text)
 {
-        CLEANUP(json_deletep) cJSON *tree = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
         size_t len = strnlen(text, NODEREPORT_MAX + 1);
         struct nodereport r = { .version = "" };
-        const cJSON *memberlist = NULL;
+        const cJSON *memberlist = nullptr;
         int code;
 
         if (len > NODEREPORT_MAX)

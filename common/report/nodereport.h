@@ -195,14 +195,14 @@ static inline bool nodereport_has_all_links(const struct nodereport *r)
 }
 
 const char *nodereport_member_state_name(enum nodereport_member_state state);
-/* Returns NULL if the speaker does not watch @node. */
+/* Returns nullptr if the speaker does not watch @node. */
 const struct nodereport_watched *nodereport_find_watched(const struct nodereport *r, const char *node);
 
 /* Encodes @r into @out, which must be empty and unlimited. First sorts the lists of @r except the moves, and
  * computes state_counts, so equal content always gives equal text. */
 void nodereport_encode(struct buf *out, struct nodereport *r);
 
-/* Decodes a report. All memory is allocated from @a, and no string but bgp.mode is NULL. Invalid entries and unknown
- * JSON keys are skipped, so that reports of later versions can be read. Returns 0, ERR_MALFORMED if @text is
- * not a report, or ERR_TOO_BIG. */
+/* Decodes a report. All memory is allocated from @a, and no string but bgp.mode is nullptr. Invalid entries
+ * and unknown JSON keys are skipped, so that reports of later versions can be read. Returns 0, ERR_MALFORMED
+ * if @text is not a report, or ERR_TOO_BIG. */
 int nodereport_decode(struct nodereport *ret, struct arena *a, const char *text) MUST_CHECK;

@@ -28,7 +28,7 @@ const struct nodereport_session *nodereport_find_session(const struct nodereport
         for (size_t i = 0; i < bgp->n_sessions; i++)
                 if (strcmp(bgp->sessions[i].peer, peer) == 0)
                         return &bgp->sessions[i];
-        return NULL;
+        return nullptr;
 }
 
 bool nodereport_session_carries(const struct nodereport_session *s, enum ip_family family)
@@ -219,10 +219,10 @@ static struct nodereport_session get_session(struct arena *a, const cJSON *item)
 
 void nodereport_bgp_decode(struct nodereport_bgp *ret, struct arena *a, const cJSON *json)
 {
-        const cJSON *list = NULL, *item;
+        const cJSON *list = nullptr, *item;
         struct str_list problems;
 
-        *ret = (struct nodereport_bgp){ .mode = arena_dup(a, json_str_at(json, "mode", NULL)) };
+        *ret = (struct nodereport_bgp){ .mode = arena_dup(a, json_str_at(json, "mode", nullptr)) };
         if (!ret->mode)
                 return;
         problems = str_list_from(a, json_at(json, "problems"));

@@ -33,7 +33,7 @@ enum nodereport_session_state {
 
 enum nodereport_bfd { NODEREPORT_BFD_OFF, NODEREPORT_BFD_DOWN, NODEREPORT_BFD_UP };
 
-/* One BGPPeer that selects this node. The encoder treats a NULL text as "". */
+/* One BGPPeer that selects this node. The encoder treats a null text as "". */
 struct nodereport_session {
         const char *peer; /* The name of the BGPPeer. */
         const char *address; /* The router's IP address, or the interface of an unnumbered peer. */
@@ -59,8 +59,8 @@ struct nodereport_session {
 };
 
 struct nodereport_bgp {
-        /* METALLB_BGP_TYPE: "native", "frr" or "frr-k8s". NULL if the speaker does not speak BGP, because of
-         * --bgp=false or because it writes a format before 4. The report then has no member "bgp". */
+        /* METALLB_BGP_TYPE: "native", "frr" or "frr-k8s". nullptr if the speaker does not speak BGP, because
+         * of --bgp=false or because it writes a format before 4. The report then has no member "bgp". */
         const char *mode;
         bool is_starting; /* The speaker still waits for its first lists, so sessions may be missing. */
         /* The speaker cannot write ServiceBGPStatuses, so their absence means nothing. */
@@ -79,9 +79,9 @@ struct nodereport_bgp {
 
 const char *nodereport_session_state_name(enum nodereport_session_state state);
 const char *nodereport_bfd_name(enum nodereport_bfd state); /* Returns "" for NODEREPORT_BFD_OFF. */
-/* Returns NULL if the report lists no session with the BGPPeer @peer. */
+/* Returns nullptr if the report lists no session with the BGPPeer @peer. */
 const struct nodereport_session *nodereport_find_session(const struct nodereport_bgp *bgp, const char *peer);
-/* Returns true if @s, which may be NULL, is established and sends routes of @family. */
+/* Returns true if @s, which may be nullptr, is established and sends routes of @family. */
 bool nodereport_session_carries(const struct nodereport_session *s, enum ip_family family);
 
 /* Returns a small copy, with only expects_session and each session's peer, state, since_s and n_prefixes. */

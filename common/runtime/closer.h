@@ -28,7 +28,7 @@ struct closer {
 
 /* @destroy frees @object, in which @c is embedded. */
 void closer_init(struct closer *c, void (*destroy)(void *object), void *object);
-/* Marks the object as closing. @closed may be NULL. Returns false, and changes nothing, if the object is
+/* Marks the object as closing. @closed may be nullptr. Returns false, and changes nothing, if the object is
  * closing already. */
 bool closer_begin(struct closer *c, void (*closed)(void *ctx), void *ctx) MUST_CHECK;
 

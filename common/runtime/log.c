@@ -141,7 +141,7 @@ void log_write(enum log_level level, const char *file, int line, const char *msg
         char ts[32], caller[128];
         const char *base = strrchr(file, '/');
         struct log_field all[N_STANDARD_FIELDS + MAX_FIELDS];
-        time_t now = time(NULL);
+        time_t now = time(nullptr);
         size_t n = 0;
         struct tm tm;
 
@@ -182,5 +182,5 @@ bool log_limit_ok(struct log_limit *state, uint64_t now_ms, uint64_t period_ms, 
 
 void log_fatal(const char *message)
 {
-        log_write(LOG_ERROR, __FILE__, __LINE__, message, NULL, 0);
+        log_write(LOG_ERROR, __FILE__, __LINE__, message, nullptr, 0);
 }

@@ -24,7 +24,7 @@ struct log_field {
         const char *key;
         enum { LOG_STR, LOG_INT, LOG_UINT, LOG_BOOL, LOG_JSON } type;
         union {
-                /* NULL is printed as null. A LOG_JSON value is printed verbatim, on one line. */
+                /* nullptr is printed as null. A LOG_JSON value is printed verbatim, on one line. */
                 const char *str;
                 int64_t i;
                 uint64_t u;
@@ -55,7 +55,7 @@ void log_fatal(const char *message);
 #define log_at(level, msg, ...) \
         do { \
                 if (log_enabled(level)) { \
-                        const struct log_field fields_[] = { { .key = NULL }, __VA_ARGS__ }; \
+                        const struct log_field fields_[] = { { .key = nullptr }, __VA_ARGS__ }; \
                         log_write(level, __FILE__, __LINE__, "" msg, fields_ + 1, ARRAY_LEN(fields_) - 1); \
                 } \
         } while (0)

@@ -30,7 +30,7 @@ static int drop_readonly_pages(struct dl_phdr_info *info, size_t size UNUSED, vo
 void memtrim_now(void)
 {
         (void)malloc_trim(0);
-        (void)dl_iterate_phdr(drop_readonly_pages, NULL);
+        (void)dl_iterate_phdr(drop_readonly_pages, nullptr);
 }
 
 bool memtrim_is_due(struct memtrim *t, uint64_t resident)
@@ -72,5 +72,5 @@ void memtrim_start(struct memtrim *t, uv_loop_t *loop, void (*before_trim)(void 
 
 void memtrim_close(struct memtrim *t)
 {
-        uv_close((uv_handle_t *)&t->timer, NULL);
+        uv_close((uv_handle_t *)&t->timer, nullptr);
 }

@@ -45,7 +45,7 @@ struct metrics_family {
         pthread_mutex_t lock;
         struct series **table; /* Sorted by key. */
         size_t n_series, cap;
-        struct metrics *registry; /* NULL until the family is registered. */
+        struct metrics *registry; /* nullptr until the family is registered. */
         atomic_bool was_full;
 };
 
@@ -59,7 +59,7 @@ struct metrics *metrics_new(void)
 {
         struct metrics *m = xcalloc(1, sizeof(*m));
 
-        pthread_mutex_init(&m->lock, NULL); /* Cannot fail on Linux with default attributes. */
+        pthread_mutex_init(&m->lock, nullptr); /* Cannot fail on Linux with default attributes. */
         return m;
 }
 
@@ -71,13 +71,13 @@ void metrics_on_full(struct metrics *m, void (*on_full)(struct metrics *m, const
 static struct metrics_family *family_free(struct metrics_family *f)
 {
         if (!f)
-                return NULL;
+                return nullptr;
         for (size_t i = 0; i < f->n_series; i++)
                 free(f->table[i]);
         free(f->table);
         pthread_mutex_destroy(&f->lock);
         free(f);
-        return NULL;
+        return nullptr;
 }
 DEFINE_CLEANUP(struct metrics_family, family_free);
 
@@ -86,14 +86,14 @@ struct metrics *metrics_free(struct metrics *m)
         struct metrics_family *next;
 
         if (!m)
-                return NULL;
+                return nullptr;
         for (struct metrics_family *f = m->families; f; f = next) {
                 next = f->next;
                 family_free(f);
         }
         pthread_mutex_destroy(&m->lock);
         free(m);
-        return NULL;
+        return nullptr;
 }
 
 static struct metrics_family *family_new(
@@ -101,7 +101,7 @@ static struct metrics_family *family_new(
 {
         struct metrics_family *f = xcalloc(1, sizeof(*f));
 
-        pthread_mutex_init(&f->lock, NULL);
+        pthread_mutex_init(&f->lock, nullptr);
         f->type = type;
         f->name = name;
         f->help = help;
@@ -113,7 +113,7 @@ static struct metrics_family *family_new(
 }
 
 /* Inserts @f into the sorted list and returns @f. If the name is already registered, returns the existing
- * family instead, or NULL if that family has another type. */
+ * family instead, or nullptr if that family has another type. */
 static struct metrics_family *family_insert(struct metrics *m, struct metrics_family *f)
 {
         struct metrics_family **at;
@@ -126,7 +126,7 @@ static struct metrics_family *family_insert(struct metrics *m, struct metrics_fa
                         break;
         }
         if (*at && order == 0) {
-                f = (*at)->type == f->type ? *at : NULL;
+                f = (*at)->type == f->type ? *at : nullptr;
         } else {
                 f->registry = m;
                 f->next = *at;
@@ -139,7 +139,7 @@ static struct metrics_family *family_insert(struct metrics *m, struct metrics_fa
 struct metrics_family *metrics_family(struct metrics *m, enum metric_type type, const char *name,
         const char *help, const char *const *labels, const double *bounds, size_t n_bounds)
 {
-        CLEANUP(family_freep) struct metrics_family *f = NULL;
+        CLEANUP(family_freep) struct metrics_family *f = nullptr;
         struct metrics_family *registered;
 
         f = family_new(type, name, help, labels);
@@ -153,16 +153,16 @@ struct metrics_family *metrics_family(struct metrics *m, enum metric_type type, 
         /* A family without labels has exactly one series. Create the series now, so that alerts see 0 before
          * the first event. */
         if (f->n_labels == 0)
-                (void)metrics_series(f, NULL);
+                (void)metrics_series(f, nullptr);
         registered = family_insert(m, f);
         if (registered == f)
-                f = NULL;
+                f = nullptr;
         return registered;
 }
 
 struct metrics_family *metrics_counter_group(struct metrics *m, const struct metric_def *defs, size_t n)
 {
-        struct metrics_family *group = NULL;
+        struct metrics_family *group = nullptr;
 
         assert(n > 0 && defs[0].labels[0]);
         for (size_t i = 0; m && i < n; i++) {
@@ -176,9 +176,9 @@ struct metrics_family *metrics_counter_group(struct metrics *m, const struct met
                 f->index = i;
                 registered = family_insert(m, f);
                 if (registered == f)
-                        f = NULL;
+                        f = nullptr;
                 if (!registered || registered->n_buckets != n - 1)
-                        return NULL;
+                        return nullptr;
                 if (i == 0)
                         group = registered;
         }
@@ -247,8 +247,8 @@ static void table_make_room(struct metrics_family *f)
         f->table = xreallocarray(f->table, f->cap, sizeof(struct series *));
 }
 
-/* Inserts @s and returns @s, or returns the existing series with the same key. Returns NULL if the table is
- * full. */
+/* Inserts @s and returns @s, or returns the existing series with the same key. Returns nullptr if the table
+ * is full. */
 static struct series *table_get_or_insert(struct metrics_family *f, struct series *s)
 {
         bool equal;
@@ -259,7 +259,7 @@ static struct series *table_get_or_insert(struct metrics_family *f, struct serie
         if (equal) {
                 s = f->table[at];
         } else if (f->n_series >= METRIC_SERIES_MAX) {
-                s = NULL;
+                s = nullptr;
         } else {
                 table_make_room(f);
                 memmove(f->table + at + 1, f->table + at, (f->n_series - at) * sizeof(struct series *));
@@ -270,7 +270,7 @@ static struct series *table_get_or_insert(struct metrics_family *f, struct serie
         return s;
 }
 
-/* Allocates a series without adding it to the table. Returns NULL if the number of values differs from the
+/* Allocates a series without adding it to the table. Returns nullptr if the number of values differs from the
  * number of labels. */
 static struct series *series_new(struct metrics_family *f, const char *const *values)
 {
@@ -282,7 +282,7 @@ static struct series *series_new(struct metrics_family *f, const char *const *va
         for (n = 0; values && values[n]; n++)
                 len += strlen(values[n]) + 1;
         if (n != f->n_labels)
-                return NULL;
+                return nullptr;
         s = xcalloc(1, series_size(f) + len);
         s->family = f;
         p = (char *)s + series_size(f);
@@ -299,8 +299,8 @@ static void report_full(struct metrics_family *f)
 
 struct series *metrics_series(struct metrics_family *f, const char *const *values)
 {
-        struct series *s = f ? series_new(f, values) : NULL,
-                      *registered = s ? table_get_or_insert(f, s) : NULL;
+        struct series *s = f ? series_new(f, values) : nullptr,
+                      *registered = s ? table_get_or_insert(f, s) : nullptr;
         const bool is_full = s && !registered;
 
         if (registered != s)
@@ -325,8 +325,8 @@ void metrics_register(struct metrics *m, const struct metric_def *defs, size_t n
 
 void metrics_remove(struct metrics_family *f, const char *const *values)
 {
-        CLEANUP(freep) struct series *lookup_key = f ? series_new(f, values) : NULL;
-        struct series *removed = NULL;
+        CLEANUP(freep) struct series *lookup_key = f ? series_new(f, values) : nullptr;
+        struct series *removed = nullptr;
         size_t at;
         bool equal;
 
@@ -430,7 +430,7 @@ static const char *format_number(double v, char out[static NUMBER_LEN])
                 return format_integer((long long)v, out);
         for (int digits = 15; digits <= 17; digits++) {
                 (void)snprintf(out, NUMBER_LEN, "%.*g", digits, v);
-                if (strtod(out, NULL) == v)
+                if (strtod(out, nullptr) == v)
                         break;
         }
         return out;
@@ -470,7 +470,7 @@ static void print_escaped(struct buf *out, const char *text, bool quoted)
         }
 }
 
-/* Appends one sample line: name_suffix{a="x",le="0.5"} value. If @le is NULL, the le label is omitted. */
+/* Appends one sample line: name_suffix{a="x",le="0.5"} value. If @le is nullptr, the le label is omitted. */
 static void print_sample(struct buf *out, const struct metrics_family *f, const struct series *s,
         const char *suffix, const char *le, double value)
 {
@@ -506,12 +506,12 @@ static void print_series(struct buf *out, const struct metrics_family *f, const 
         char le[NUMBER_LEN];
 
         if (f->group) {
-                print_sample(out, f, s, "", NULL,
+                print_sample(out, f, s, "", nullptr,
                         (double)atomic_load_explicit(&s->buckets[f->index - 1], memory_order_relaxed));
                 return;
         }
         if (f->type != METRIC_HISTOGRAM) {
-                print_sample(out, f, s, "", NULL, series_value(s));
+                print_sample(out, f, s, "", nullptr, series_value(s));
                 return;
         }
         for (size_t i = 0; i <= f->n_bounds; i++) {
@@ -519,9 +519,9 @@ static void print_series(struct buf *out, const struct metrics_family *f, const 
                 print_sample(out, f, s, "_bucket", i < f->n_bounds ? format_number(f->bounds[i], le) : "+Inf",
                         (double)cumulative);
         }
-        print_sample(out, f, s, "_sum", NULL, atomic_load_explicit(&s->value, memory_order_relaxed));
+        print_sample(out, f, s, "_sum", nullptr, atomic_load_explicit(&s->value, memory_order_relaxed));
         /* The count always equals the +Inf bucket. */
-        print_sample(out, f, s, "_count", NULL, (double)cumulative);
+        print_sample(out, f, s, "_count", nullptr, (double)cumulative);
 }
 
 static void print_family_header(struct buf *out, const struct metrics_family *f)

@@ -27,10 +27,10 @@ void metrics_on_full(struct metrics *m, void (*on_full)(struct metrics *m, const
 #define METRIC_SERIES_MAX 20000 /* For each family. */
 #define METRIC_LABELS_MAX 4
 
-/* Registers a metric family, or returns the existing family with that name. @labels is a NULL-terminated list
- * of label names in output order, or NULL for no labels. @bounds holds the ascending bucket upper bounds of a
- * histogram, without +Inf. All strings and @bounds must be static. Returns NULL if the name is already
- * registered with another type. */
+/* Registers a metric family, or returns the existing family with that name. @labels is a null-terminated
+ * list of label names in output order, or nullptr for no labels. @bounds holds the ascending bucket upper
+ * bounds of a histogram, without +Inf. All strings and @bounds must be static. Returns nullptr if the name is
+ * already registered with another type. */
 struct metrics_family *metrics_family(struct metrics *m, enum metric_type type, const char *name,
         const char *help, const char *const *labels, const double *bounds, size_t n_bounds);
 
@@ -40,35 +40,35 @@ struct metric_def { /* One row of a module's table of metrics. See metrics_famil
         const char *labels[METRIC_LABELS_MAX + 1];
         const double *bounds; /* Set with METRIC_BOUNDS(). */
         size_t n_bounds;
-        struct metrics_family **family; /* Receives the family; may be NULL. */
-        struct series **series; /* Receives the series with the label values @values; may be NULL. */
+        struct metrics_family **family; /* Receives the family; may be nullptr. */
+        struct series **series; /* Receives the series with the label values @values; may be nullptr. */
         const char *values[METRIC_LABELS_MAX + 1];
 };
 #define METRIC_BOUNDS(array) .bounds = (array), .n_bounds = ARRAY_LEN(array)
 
-/* Registers a table of metrics. Does nothing if @m is NULL. */
+/* Registers a table of metrics. Does nothing if @m is nullptr. */
 void metrics_register(struct metrics *m, const struct metric_def *defs, size_t n);
 
 /* Registers @n counters that always have the same label values, such as those of one IP address. A single
  * series holds all @n values, which saves memory. Only the names and help texts are taken from the rows after
- * the first. Returns the family for metrics_series() and metrics_remove(), or NULL if @m is NULL or a name is
- * already registered as another kind of metric. */
+ * the first. Returns the family for metrics_series() and metrics_remove(), or nullptr if @m is nullptr or a
+ * name is already registered as another kind of metric. */
 struct metrics_family *metrics_counter_group(struct metrics *m, const struct metric_def *defs, size_t n);
 
 /* Returns the series with the given label values, and creates the series if needed. @values is
- * NULL-terminated, has one entry per label name, and is copied. Returns NULL if the family would exceed
- * METRIC_SERIES_MAX, if the number of values is wrong, or if @f is NULL. */
+ * Null-terminated, has one entry per label name, and is copied. Returns nullptr if the family would exceed
+ * METRIC_SERIES_MAX, if the number of values is wrong, or if @f is nullptr. */
 struct series *metrics_series(struct metrics_family *f, const char *const *values);
 /* Removes the series with the given label values. Does nothing if there is no such series. */
 void metrics_remove(struct metrics_family *f, const char *const *values);
 
-/* The series_* functions accept a NULL series and then do nothing. */
+/* The series_* functions accept a null series and then do nothing. */
 void series_add(struct series *s, double by); /* For a counter, @by must be >= 0. */
 /* Adds 1 to the counter of row @index, in a series of metrics_counter_group(). */
 void series_count(struct series *s, size_t index);
 void series_set(struct series *s, double to);
 void series_observe(struct series *s, double value);
-/* Returns the value, the observation count for a histogram, or 0 for NULL. */
+/* Returns the value, the observation count for a histogram, or 0 for nullptr. */
 double series_value(const struct series *s);
 
 /* Appends all metrics to @out, with families sorted by name and series sorted by label values. HELP and TYPE
@@ -77,5 +77,5 @@ void metrics_print(struct metrics *m, struct buf *out);
 
 /* Variadic shorthands: metrics_with(f, "a", "b") returns the series with the label values a and b, and
  * metrics_drop() removes that series. */
-#define metrics_with(f, ...) metrics_series((f), (const char *const[]){ __VA_ARGS__, NULL })
-#define metrics_drop(f, ...) metrics_remove((f), (const char *const[]){ __VA_ARGS__, NULL })
+#define metrics_with(f, ...) metrics_series((f), (const char *const[]){ __VA_ARGS__, nullptr })
+#define metrics_drop(f, ...) metrics_remove((f), (const char *const[]){ __VA_ARGS__, nullptr })

@@ -19,7 +19,7 @@ static unsigned long long stat_field(const char *text, int n)
 
         for (; p && n >= 3; n--)
                 p = strchr(p + 1, ' ');
-        return p ? strtoull(p, NULL, 10) : 0;
+        return p ? strtoull(p, nullptr, 10) : 0;
 }
 
 static int count_fds(void)
@@ -80,7 +80,7 @@ static bool read_memory_usage(uint64_t *ret_virtual, uint64_t *ret_resident)
         if (read_file_head(text, sizeof(text), "/proc/self/statm") <= 0)
                 return false;
         *ret_virtual = strtoull(text, &cursor, 10) * page;
-        *ret_resident = strtoull(cursor, NULL, 10) * page;
+        *ret_resident = strtoull(cursor, nullptr, 10) * page;
         return true;
 }
 

@@ -15,7 +15,7 @@ static const void *option_field(const void *options, const struct flag_set *set,
                 if (strcmp(set->defs[i].name, name) == 0)
                         return (const char *)options + set->defs[i].offset;
         assert(!"a flag of PROGFLAGS");
-        return NULL;
+        return nullptr;
 }
 
 int progflags_parse(struct flags_result *ret, void *options, const struct flag_set *set, int argc,

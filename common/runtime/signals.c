@@ -29,5 +29,5 @@ int signals_start(struct signals *s, uv_loop_t *loop, void (*on_stop)(void *ctx,
 void signals_close(struct signals *s)
 {
         for (size_t i = 0; i < ARRAY_LEN(s->handles); i++)
-                uv_close((uv_handle_t *)&s->handles[i], NULL);
+                uv_close((uv_handle_t *)&s->handles[i], nullptr);
 }

@@ -46,6 +46,6 @@ int worker_start(uv_thread_t *ret, uv_thread_cb run, void *arg)
         (void)sigfillset(&all);
         (void)pthread_sigmask(SIG_SETMASK, &all, &before); /* Fails only if the first argument is invalid. */
         r = uv_thread_create(ret, run, arg);
-        (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
+        (void)pthread_sigmask(SIG_SETMASK, &before, nullptr);
         return r;
 }

@@ -120,7 +120,7 @@ bool announced_status_evidence(
 static void update_ips(
         const struct announced_status *a, struct announced_entry *entry, const struct service *s)
 {
-        entry->has_address = s != NULL;
+        entry->has_address = s != nullptr;
         entry->has_multiple_ips = s && s->n_ingress > 1;
         entry->ips = s ? service_ips(s) : (struct ip_pair){ 0 };
         entry->bgp_allowed = s ? (uint8_t)announced_service_families(s) : 0;
@@ -137,9 +137,10 @@ static void update_ips(
 /* @s is as for announced_status_desired(). */
 static void update_entry(struct announced_status *a, struct announced_entry *entry, const struct service *s)
 {
-        announced_spread_update(&a->spread, entry, spread_group_name(s) ? announced_service(a, entry) : NULL);
+        announced_spread_update(
+                &a->spread, entry, spread_group_name(s) ? announced_service(a, entry) : nullptr);
         /* All Services are planned again when the first speaker summary arrives. */
-        announced_delivery_update(a, entry, a->liveness_known ? s : NULL);
+        announced_delivery_update(a, entry, a->liveness_known ? s : nullptr);
         update_ips(a, entry, s);
         announced_rounds_note_service(a, entry, s);
         (void)announced_refresh(a, entry);
@@ -151,7 +152,7 @@ static struct patch_announced desired_without_ip(struct announced_status *a, str
         const bool is_of_other_class =
                 cached && cached->is_load_balancer && !service_class_matches(cached, a->conf.lb_class);
         const enum patch_action of_other_class =
-                announced_other_class_update(a, entry, is_of_other_class ? cached : NULL);
+                announced_other_class_update(a, entry, is_of_other_class ? cached : nullptr);
         const enum patch_action action = is_of_other_class ? of_other_class : PATCH_REMOVE;
 
         announced_event_reset(&a->events, &entry->event);
@@ -167,7 +168,7 @@ struct patch_announced announced_status_desired(
         update_entry(a, entry, s);
         if (!s)
                 return desired_without_ip(a, entry);
-        (void)announced_other_class_update(a, entry, NULL);
+        (void)announced_other_class_update(a, entry, nullptr);
         start_speaker_health(a);
         return announced_evaluate(a, entry, s);
 }
@@ -239,7 +240,7 @@ int announced_status_new(struct announced_status **ret, const struct announced_s
         closer_init(&a->closer, destroy, a);
         r = conf->speakers_disabled ? 0 : announced_l2_statuses_open(a);
         if (r < 0) {
-                announced_status_close(a, NULL, NULL); /* Frees the object asynchronously. */
+                announced_status_close(a, nullptr, nullptr); /* Frees the object asynchronously. */
                 return r;
         }
         *ret = a;
@@ -257,8 +258,8 @@ void announced_status_close(struct announced_status *a, void (*closed)(void *ctx
                 return;
         a->is_stopped = true;
         ANNOUNCED_FOREACH (entry, &a->index) {
-                announced_delivery_update(a, entry, NULL);
-                (void)announced_other_class_update(a, entry, NULL);
+                announced_delivery_update(a, entry, nullptr);
+                (void)announced_other_class_update(a, entry, nullptr);
         }
         announced_slices_close(a);
         if (a->l2.inf)

@@ -43,7 +43,7 @@ struct announced_status_conf {
         bool speakers_disabled; /* --speakers=false */
         const struct informer *pools, *services;
         const struct bgp_cache *bgp;
-        /* Return the L2Advertisement and Node informers, or NULL while those objects are not available. */
+        /* Return the L2Advertisement and Node informers, or nullptr while those objects are not available. */
         const struct informer *(*l2advs)(void *ctx), *(*nodes)(void *ctx);
         /* Called when announced_status_desired() may return a different condition for this Service. */
         void (*on_service_changed)(void *ctx, const char *ns, const char *name);
@@ -59,9 +59,9 @@ void announced_status_stop(struct announced_status *a);
 /* Closes asynchronously, then calls @closed. */
 void announced_status_close(struct announced_status *a, void (*closed)(void *ctx), void *ctx);
 
-/* Returns the desired condition of the Service @ns/@name. Pass NULL for @s if the Service is deleted, has no
- * address, or is not handled by this controller. The returned strings are valid until the next call or until
- * the caller returns to the event loop, whichever comes first. */
+/* Returns the desired condition of the Service @ns/@name. Pass nullptr for @s if the Service is deleted, has
+ * no address, or is not handled by this controller. The returned strings are valid until the next call or
+ * until the caller returns to the event loop, whichever comes first. */
 struct patch_announced announced_status_desired(
         struct announced_status *a, const char *ns, const char *name, const struct service *s);
 /* Returns the condition to write together with new IPs of a Service. @s has the planned IPs. The strings are valid as for
@@ -69,7 +69,7 @@ struct patch_announced announced_status_desired(
 struct patch_announced announced_status_planned(struct announced_status *a, const struct service *s);
 /* Returns the speaker summary: which speakers are alive, their nodes' interfaces and their self-test
  * failures. It is built from those Nodes, speaker Pods and node reports that RBAC allows reading. Returns
- * NULL if no summary is available. */
+ * nullptr if no summary is available. */
 const struct announced_speakers *announced_status_speakers(struct announced_status *a);
 /* Fills in what the speakers say about @s. Returns false if that is not known yet. @ret is valid until the
  * caller returns to the event loop. on_service_changed() is called when a speaker reports a conflict. */

@@ -56,12 +56,12 @@ const struct ip *announced_missing_ip(const struct announced_entry *entry)
         const unsigned missing =
                 families_of(&entry->ips) & ~(unsigned)(entry->l2.announced | entry->bgp.announced);
 
-        return missing != 0 ? &entry->ips.v[!(missing & ANNOUNCED_FAMILY(IP_V4))] : NULL;
+        return missing != 0 ? &entry->ips.v[!(missing & ANNOUNCED_FAMILY(IP_V4))] : nullptr;
 }
 
 /* ---- Layer 2 ---- */
 
-/* @service is NULL if it is not cached. */
+/* @service is nullptr if it is not cached. */
 static bool is_current(const struct announced_status *a, const struct announced_entry *entry,
         const struct l2status *status, const struct service *service)
 {
@@ -79,7 +79,7 @@ static bool is_current(const struct announced_status *a, const struct announced_
 
 bool announced_update_l2(const struct announced_status *a, struct announced_entry *entry)
 {
-        const struct service *service = entry->l2_statuses.n > 0 ? announced_service(a, entry) : NULL;
+        const struct service *service = entry->l2_statuses.n > 0 ? announced_service(a, entry) : nullptr;
         struct announced_families families = { 0, 0 };
         uint32_t nodes_hash = 0;
         bool has_changed;

@@ -134,7 +134,7 @@ struct patch_announced announced_status_planned(struct announced_status *a, cons
 
         if (is_known)
                 desired = set_false(&a->last_condition);
-        announced_record(a, NULL, s, &desired);
+        announced_record(a, nullptr, s, &desired);
         return desired;
 }
 
@@ -159,7 +159,7 @@ bool announced_is_affected(struct announced_status *a, const struct announced_sp
         const bool may_mismatch = entry->has_address && announced_by_l2(entry) &&
                 (summary->n_failures > 0 || entry->l2_statuses.n > 1);
         const struct service *s =
-                may_mismatch || summary->n_conflicts > 0 ? announced_service(a, entry) : NULL;
+                may_mismatch || summary->n_conflicts > 0 ? announced_service(a, entry) : nullptr;
 
         if (entry->has_lan_mismatch)
                 return true;
@@ -200,8 +200,9 @@ struct patch_announced announced_evaluate(
 
         if (keeps_outdated)
                 desired.action = PATCH_REMOVE;
-        announced_record(a, desired.action == PATCH_SET ? entry : NULL, s, &desired);
-        announced_event_update(&a->events, &entry->event, s, &desired, announced_now(a), (int64_t)time(NULL));
+        announced_record(a, desired.action == PATCH_SET ? entry : nullptr, s, &desired);
+        announced_event_update(
+                &a->events, &entry->event, s, &desired, announced_now(a), (int64_t)time(nullptr));
         announced_schedule(a, &a->events_job, announced_event_deadline(&a->events), record_due_events);
         return desired;
 }

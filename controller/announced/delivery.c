@@ -27,7 +27,7 @@ struct announced_address {
 struct announced_claim { /* One IP of one Service. */
         struct tree_node node;
         struct announced_entry *entry;
-        struct announced_address *address; /* NULL if the claim is unused. */
+        struct announced_address *address; /* nullptr if the claim is unused. */
         uint64_t grace_end_ms; /* 0 if the last check found no problem. */
         const char *reason; /* This field and @message are set once the grace period has ended. */
         char *message;
@@ -42,7 +42,7 @@ struct announced_delivery {
 
 static struct announced_address *address_at(struct tree_node *n)
 {
-        return n ? container_of(n, struct announced_address, node) : NULL;
+        return n ? container_of(n, struct announced_address, node) : nullptr;
 }
 
 static struct announced_claim *claim_at(struct tree_node *n)
@@ -73,7 +73,7 @@ static void set_needs_slices(struct announced_status *a, struct announced_claim 
 
 /* ---- Checking an IP ---- */
 
-/* @reason and @message are NULL if there is no problem. */
+/* @reason and @message are nullptr if there is no problem. */
 static void publish(
         const struct announced_status *a, struct announced_claim *c, const char *reason, const char *message)
 {
@@ -84,7 +84,7 @@ static void publish(
                 return;
         free(c->message);
         c->reason = reason;
-        c->message = reason ? xstrdup(message) : NULL;
+        c->message = reason ? xstrdup(message) : nullptr;
         c->is_pending = false;
         announced_notify(a, c->entry);
 }
@@ -174,7 +174,7 @@ static void check_address(struct announced_status *a, struct announced_job *job)
                 set_needs_slices(a, claim_at(n), needs_slices);
         if (has_no_problem) {
                 TREE_FOREACH (n, &address->claims)
-                        record_result(a, claim_at(n), NULL, NULL);
+                        record_result(a, claim_at(n), nullptr, nullptr);
         } else if (bgp_cache_is_loading(a->conf.bgp)) {
                 enqueue(a, address);
         } else if (state == ANNOUNCED_SLICES_READY) {
@@ -215,7 +215,7 @@ static void clear_claim(struct announced_status *a, struct announced_claim *c)
         set_needs_slices(a, c, false);
         tree_remove(&address->claims, &c->node);
         free(c->message);
-        *c = (struct announced_claim){ .address = NULL };
+        *c = (struct announced_claim){ .address = nullptr };
         if (address->claims.n > 0) {
                 enqueue(a, address);
                 return;
@@ -288,7 +288,7 @@ void announced_delivery_mark_dirty(struct announced_status *a, struct announced_
 
 struct announced_delivery_result announced_delivery_get(const struct announced_entry *entry)
 {
-        struct announced_delivery_result result = { .reason = NULL };
+        struct announced_delivery_result result = { .reason = nullptr };
 
         for (size_t f = 0; entry->delivery && f < ARRAY_LEN(entry->delivery->claims); f++) {
                 const struct announced_claim *c = &entry->delivery->claims[f];

@@ -182,7 +182,7 @@ bool announced_is_uncovered(
 
 static void warn_too_big(struct announced_status *a)
 {
-        if (log_limit_ok(&a->rounds.too_big_log, announced_now(a), RESYNC_MAX_MS, NULL))
+        if (log_limit_ok(&a->rounds.too_big_log, announced_now(a), RESYNC_MAX_MS, nullptr))
                 log_warn(
                         "the cluster's objects are too large to diagnose, so the Announced condition may not say why a Service is not announced");
 }
@@ -314,11 +314,11 @@ static const struct object *const *find_bgp_statuses(
 static bool run_batch(struct announced_status *a)
 {
         CLEANUP(arena_freep) struct arena *arena = arena_new(4096);
-        CLEANUP(announced_freep) struct announced_context *model = NULL;
+        CLEANUP(announced_freep) struct announced_context *model = nullptr;
         struct announced_lists l = { .ns = a->conf.ns,
                 .lb_class = a->conf.lb_class,
-                .now_s = (int64_t)time(NULL),
-                .find_bgp_statuses = bgp_cache_has_statuses(a->conf.bgp) ? find_bgp_statuses : NULL,
+                .now_s = (int64_t)time(nullptr),
+                .find_bgp_statuses = bgp_cache_has_statuses(a->conf.bgp) ? find_bgp_statuses : nullptr,
                 .bgp_status_index = &a->index,
                 .spread_groups = &a->spread.groups };
         const uint64_t started_ms = thread_cpu_ms();

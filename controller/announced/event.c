@@ -88,7 +88,7 @@ uint64_t announced_event_deadline(const struct announced_event_queue *q)
 
 struct announced_event *announced_event_due(const struct announced_event_queue *q, uint64_t now_ms)
 {
-        return announced_event_deadline(q) <= now_ms ? first_event(q) : NULL;
+        return announced_event_deadline(q) <= now_ms ? first_event(q) : nullptr;
 }
 
 void announced_event_recorded(struct announced_event_queue *q, struct announced_event *e, uint64_t now_ms)

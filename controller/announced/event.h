@@ -42,6 +42,7 @@ void announced_event_reset(struct announced_event_queue *q, struct announced_eve
 
 /* Returns when announced_event_due() will return an event, or UINT64_MAX if none is scheduled. */
 uint64_t announced_event_deadline(const struct announced_event_queue *q);
-/* Returns the next event to record, or NULL. It stays queued until it is canceled or marked as recorded. */
+/* Returns the next event to record, or nullptr. It stays queued until it is canceled or marked as
+ * recorded. */
 struct announced_event *announced_event_due(const struct announced_event_queue *q, uint64_t now_ms);
 void announced_event_recorded(struct announced_event_queue *q, struct announced_event *e, uint64_t now_ms);

@@ -10,7 +10,7 @@ struct announced_status;
 struct announced_job { /* An element of the queue (queue.c). Zero-initialize before use. */
         struct tree_node node;
         uint64_t due_ms;
-        /* NULL unless the job is queued. */
+        /* nullptr unless the job is queued. */
         void (*run)(struct announced_status *a, struct announced_job *job);
 };
 
@@ -32,15 +32,15 @@ struct announced_entry { /* Keep it small: there may be tens of thousands. */
         /* Queued while the announcing nodes are changing. The condition stays as it is meanwhile. */
         struct announced_job handover;
         struct announced_event event;
-        struct announced_delivery *delivery; /* NULL unless delivery.c tracks the Service. */
-        struct announced_other_class *other_class; /* NULL unless other_class.c has work to do. */
+        struct announced_delivery *delivery; /* nullptr unless delivery.c tracks the Service. */
+        struct announced_other_class *other_class; /* nullptr unless other_class.c has work to do. */
         struct object *spread_member; /* A reference to the Service while it is in a spread group. */
         const char *spread_problem; /* The last result of spread_groups_problem(). */
 
         TAILQ_ENTRY(announced_entry) unannounced_link;
         uint64_t unannounced_since_ms;
         uint64_t service_hash; /* Hash of the Service fields that a diagnosis depends on. */
-        struct announced_result *diagnosis; /* The last diagnosis; NULL if there is none yet. */
+        struct announced_result *diagnosis; /* The last diagnosis; nullptr if there is none yet. */
 
         uint32_t l2_nodes_hash; /* Of the nodes that announce the Service by layer 2; 0 if there are none. */
         struct ip_pair ips; /* Those of the Service; empty unless has_address is set. */
@@ -60,9 +60,9 @@ struct announced_entry { /* Keep it small: there may be tens of thousands. */
         char ns[]; /* The name is stored after it. */
 };
 
-static inline struct announced_entry *announced_entry_at(struct tree_node *n) /* Accepts NULL. */
+static inline struct announced_entry *announced_entry_at(struct tree_node *n) /* Accepts nullptr. */
 {
-        return n ? container_of(n, struct announced_entry, node) : NULL;
+        return n ? container_of(n, struct announced_entry, node) : nullptr;
 }
 
 /* The loop body must not free the current entry. */
@@ -70,7 +70,7 @@ static inline struct announced_entry *announced_entry_at(struct tree_node *n) /*
         for (struct announced_entry *entry = announced_entry_at(tree_first(index)); entry; \
                 entry = announced_entry_at(tree_next(&entry->node)))
 
-/* Returns NULL if there is no such entry. */
+/* Returns nullptr if there is no such entry. */
 struct announced_entry *announced_entry_find(const struct tree *index, const char *ns, const char *name);
 /* Creates the entry if there is none. */
 struct announced_entry *announced_entry_get(struct tree *index, const char *ns, const char *name);

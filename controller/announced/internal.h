@@ -14,8 +14,8 @@
 #define ANNOUNCED_GRACE_MS 1500 /* How long a Service must be unannounced before the cause is diagnosed. */
 
 struct announced_slices {
-        struct informer *inf; /* NULL while no Service needs its slices. */
-        char *ns; /* The informer's namespace; NULL for all. */
+        struct informer *inf; /* nullptr while no Service needs its slices. */
+        char *ns; /* The informer's namespace; nullptr for all. */
         bool is_by_name; /* The informer selects some Services by name. */
         bool is_denied;
         bool is_outdated; /* The needs have changed since the watch was last adapted to them. */
@@ -43,7 +43,7 @@ struct announced_rounds {
 };
 
 struct announced_l2_statuses {
-        struct informer *inf; /* NULL while the resource is not served or listing is denied. */
+        struct informer *inf; /* nullptr while the resource is not served or listing is denied. */
         struct permission_state permission;
         struct announced_job reopen;
         /* RBAC denies the list, the CRD is not installed, or the speakers are disabled. */
@@ -65,7 +65,7 @@ struct announced_status {
         struct announced_spread spread;
         struct announced_event_queue events;
         struct announced_job events_job, multi_ip_job;
-        struct speaker_health *speakers; /* NULL until first needed. */
+        struct speaker_health *speakers; /* nullptr until first needed. */
         bool speakers_needed; /* A caller has requested a result that depends on the speakers' health. */
         bool liveness_known; /* The first speaker summary has arrived. No condition is set before that. */
         uint64_t ifaces_hash, bgp_hash; /* Those of the previous speaker summary. */
@@ -81,17 +81,17 @@ static inline uint64_t announced_now(const struct announced_status *a)
         return uv_now(kube_loop(a->conf.kube));
 }
 
-/* Returns the cached Service, or NULL. */
+/* Returns the cached Service, or nullptr. */
 static inline const struct service *announced_service(
         const struct announced_status *a, const struct announced_entry *entry)
 {
         return service_of(informer_get(a->conf.services, entry->ns, entry->name));
 }
 
-/* Returns the speaker summary, or NULL if there is none yet. */
+/* Returns the speaker summary, or nullptr if there is none yet. */
 static inline const struct announced_speakers *announced_summary(const struct announced_status *a)
 {
-        return a->speakers ? speaker_health_summary(a->speakers) : NULL;
+        return a->speakers ? speaker_health_summary(a->speakers) : nullptr;
 }
 
 /* Makes the reconciler ask for the Service's condition again. */
@@ -137,7 +137,7 @@ bool announced_update_l2(const struct announced_status *a, struct announced_entr
 bool announced_update_bgp(const struct announced_status *a, struct announced_entry *entry);
 bool announced_by_l2(const struct announced_entry *entry);
 bool announced_by_bgp(const struct announced_entry *entry); /* True if that holds for all IPs. */
-/* Returns an IP that no protocol announces, or NULL. */
+/* Returns an IP that no protocol announces, or nullptr. */
 const struct ip *announced_missing_ip(const struct announced_entry *entry);
 /* True if a status object that names @ips may be about an IP that the Service has now. */
 bool announced_is_about(const struct ip_pair *ips, const struct ip_pair *of_service);
@@ -154,15 +154,15 @@ struct str_list announced_distinct(struct str_list nodes, struct arena *arena);
 
 /* ---- delivery.c: whether the traffic for an announced IP reaches a Pod ---- */
 
-/* Call when the Service has changed. @s is NULL if it has no IP from this controller. Otherwise it is a decoded object, to
- * which a reference is kept. */
+/* Call when the Service has changed. @s is nullptr if it has no IP from this controller. Otherwise it is a
+ * decoded object, to which a reference is kept. */
 void announced_delivery_update(
         struct announced_status *a, struct announced_entry *entry, const struct service *s);
 /* Call when its slices or its announcing nodes have changed. */
 void announced_delivery_mark_dirty(struct announced_status *a, struct announced_entry *entry);
 
 struct announced_delivery_result {
-        const char *reason, *message; /* From delivery_check(); NULL if no problem is known. */
+        const char *reason, *message; /* From delivery_check(); nullptr if no problem is known. */
         /* The stored condition reports a problem, which is neither confirmed nor refuted yet. */
         bool is_pending;
 };
@@ -174,7 +174,7 @@ struct announced_delivery_result announced_delivery_get(const struct announced_e
 void announced_rounds_init(struct announced_rounds *r);
 void announced_set_unannounced(
         struct announced_status *a, struct announced_entry *entry, bool is_unannounced);
-/* Call with each version of the Service that is reconciled, or with NULL. */
+/* Call with each version of the Service that is reconciled, or with nullptr. */
 void announced_rounds_note_service(
         struct announced_status *a, struct announced_entry *entry, const struct service *s);
 void announced_rounds_note_speakers(struct announced_status *a, const struct announced_speakers *summary);
@@ -200,7 +200,7 @@ void announced_release(struct announced_status *a, struct announced_entry *entry
 
 /* ---- record.c: the record of used IPs ---- */
 
-/* Adds the desired record of @s to @desired. If @entry is not NULL, what it announces now is recorded. */
+/* Adds the desired record of @s to @desired. If @entry is not nullptr, what it announces now is recorded. */
 void announced_record(struct announced_status *a, const struct announced_entry *entry,
         const struct service *s, struct patch_announced *desired);
 /* True if the stored condition of @s is True, but was written for other IPs or another Service. */
@@ -210,8 +210,8 @@ bool announced_is_own(const struct announced_status *a, const struct service *s)
 
 /* ---- other_class.c: the condition of a Service that this installation no longer handles ---- */
 
-/* Call after each change of a Service. @s is NULL unless it is a LoadBalancer Service of another class. Returns
- * PATCH_REMOVE or PATCH_KEEP for its condition. */
+/* Call after each change of a Service. @s is nullptr unless it is a LoadBalancer Service of another class.
+ * Returns PATCH_REMOVE or PATCH_KEEP for its condition. */
 enum patch_action announced_other_class_update(
         struct announced_status *a, struct announced_entry *entry, const struct service *s);
 

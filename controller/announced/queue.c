@@ -7,7 +7,7 @@
 
 static struct announced_job *job_at(struct tree_node *n)
 {
-        return n ? container_of(n, struct announced_job, node) : NULL;
+        return n ? container_of(n, struct announced_job, node) : nullptr;
 }
 
 /* Jobs with the same time run in the order in which they were queued. */
@@ -52,5 +52,5 @@ void announced_cancel(struct announced_status *a, struct announced_job *job)
 {
         if (job->run)
                 tree_remove(&a->queue, &job->node);
-        job->run = NULL;
+        job->run = nullptr;
 }

@@ -18,7 +18,7 @@
 #define RETRY_CAP_MS 60000
 
 struct announced_slices_scope { /* What the entries need. */
-        const char *ns; /* NULL if they are in several namespaces. */
+        const char *ns; /* nullptr if they are in several namespaces. */
         const char *names[NAMES_MAX];
         size_t n; /* May exceed NAMES_MAX. */
         bool has_unwatched;
@@ -26,14 +26,14 @@ struct announced_slices_scope { /* What the entries need. */
 
 static struct announced_entry *find_entry(const struct announced_status *a, const struct object *slice)
 {
-        return slice ? announced_entry_find(&a->index, slice->ns, endpointslice_of(slice)->service) : NULL;
+        return slice ? announced_entry_find(&a->index, slice->ns, endpointslice_of(slice)->service) : nullptr;
 }
 
 static struct announced_entry *find_watched(const struct announced_status *a, const struct object *slice)
 {
         struct announced_entry *entry = find_entry(a, slice);
 
-        return entry && entry->is_watched ? entry : NULL;
+        return entry && entry->is_watched ? entry : nullptr;
 }
 
 static enum announced_slices_state state_of(const struct announced_slices *s)
@@ -128,7 +128,7 @@ static int open_informer(struct announced_status *a, const struct announced_slic
         }
         r = informer_new(&a->slices.inf, a->conf.kube, &conf);
         if (r == 0)
-                a->slices.ns = scope->ns ? xstrdup(scope->ns) : NULL;
+                a->slices.ns = scope->ns ? xstrdup(scope->ns) : nullptr;
         return r;
 }
 
@@ -144,7 +144,7 @@ static void find_scope(const struct announced_status *a, struct announced_slices
         ANNOUNCED_FOREACH (entry, &a->index) {
                 if (entry->slice_users == 0)
                         continue;
-                scope->ns = scope->n == 0 || is_same_namespace(scope->ns, entry->ns) ? entry->ns : NULL;
+                scope->ns = scope->n == 0 || is_same_namespace(scope->ns, entry->ns) ? entry->ns : nullptr;
                 if (scope->n < NAMES_MAX)
                         scope->names[scope->n] = entry->name;
                 scope->n++;

@@ -39,7 +39,7 @@ struct speaker_health {
 static const struct informer *usable_informer(const struct speaker_health_resource *resource)
 {
         return resource->inf && informer_is_synced(resource->inf) && !resource->is_unavailable ? resource->inf
-                                                                                               : NULL;
+                                                                                               : nullptr;
 }
 
 /* ---- collecting cached objects ---- */
@@ -55,7 +55,7 @@ static int add_object(void *ctx, const struct object *o)
 void speaker_health_collect_informer(
         struct announced_list *l, struct arena *arena, const struct informer *inf)
 {
-        *l = (struct announced_list){ .known = inf != NULL };
+        *l = (struct announced_list){ .known = inf != nullptr };
         l->v = arena_calloc(arena, (inf ? informer_count(inf) : 0) + 1, sizeof(const struct object *));
         if (inf)
                 (void)informer_each(inf, add_object, l); /* add_object() always returns 0. */
@@ -82,12 +82,12 @@ static void on_timer(uv_timer_t *t)
 {
         struct speaker_health *s = container_of(t, struct speaker_health, timer);
         CLEANUP(arena_freep) struct arena *arena = arena_new(4096);
-        struct announced_lists l = { .ns = s->conf.ns, .lb_class = "", .now_s = (int64_t)time(NULL) };
+        struct announced_lists l = { .ns = s->conf.ns, .lb_class = "", .now_s = (int64_t)time(nullptr) };
         struct announced_speakers summary;
 
         speaker_health_collect(s, &l, arena);
         if (announced_collect_speakers(&summary, &l) < 0) { /* Keep the previous summary and retry. */
-                if (log_limit_ok(&s->too_big_log, uv_now(t->loop), LOG_REPEAT_MS, NULL))
+                if (log_limit_ok(&s->too_big_log, uv_now(t->loop), LOG_REPEAT_MS, nullptr))
                         log_warn(
                                 "the Nodes and the speakers' reports are too large to evaluate, so the Announced condition may miss a speaker that is down");
                 schedule_update(s, DEBOUNCE_MS);
@@ -116,7 +116,7 @@ static bool is_relevant_change(
 {
         const struct object *latest = o ? o : old;
         bool is_of_speaker =
-                kind == PODS ? announced_is_speaker(latest) : announced_state_node_name(latest) != NULL;
+                kind == PODS ? announced_is_speaker(latest) : announced_state_node_name(latest) != nullptr;
 
         if (!is_of_speaker)
                 return false;
@@ -161,7 +161,7 @@ void speaker_health_mark_dirty(struct speaker_health *s)
 
 const struct announced_speakers *speaker_health_summary(const struct speaker_health *s)
 {
-        return s->has_summary ? &s->summary : NULL;
+        return s->has_summary ? &s->summary : nullptr;
 }
 
 /* ---- lifecycle ---- */
@@ -202,7 +202,7 @@ int speaker_health_new(struct speaker_health **ret, const struct speaker_health_
         for (int k = 0; k < N_KINDS && r == 0; k++)
                 r = open_informer(s, (enum speaker_health_kind)k);
         if (r < 0) {
-                speaker_health_close(s, NULL, NULL); /* Frees the object asynchronously. */
+                speaker_health_close(s, nullptr, nullptr); /* Frees the object asynchronously. */
                 return r;
         }
         *ret = s;

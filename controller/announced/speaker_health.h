@@ -14,7 +14,7 @@ struct speaker_health;
 struct speaker_health_conf {
         struct kube *kube;
         const char *ns;
-        /* Returns the Node informer, or NULL while Nodes are not available. */
+        /* Returns the Node informer, or nullptr while Nodes are not available. */
         const struct informer *(*nodes)(void *ctx);
         /* Called when the result of speaker_health_summary() may have changed. */
         void (*on_summary_changed)(void *ctx);
@@ -26,11 +26,11 @@ int speaker_health_new(struct speaker_health **ret, const struct speaker_health_
 void speaker_health_close(struct speaker_health *s, void (*closed)(void *ctx), void *ctx);
 
 void speaker_health_mark_dirty(struct speaker_health *s); /* Call when a Node has changed. */
-/* Returns the latest summary, or NULL if none has been computed yet. */
+/* Returns the latest summary, or nullptr if none has been computed yet. */
 const struct announced_speakers *speaker_health_summary(const struct speaker_health *s);
 /* Fills @l with the cached Nodes, ConfigurationStates and Pods, as input for a diagnosis. The lists are valid
  * until the caller returns to the event loop. */
 void speaker_health_collect(const struct speaker_health *s, struct announced_lists *l, struct arena *arena);
-/* Fills @l with all objects of @inf. If @inf is NULL, the list is marked as unknown. */
+/* Fills @l with all objects of @inf. If @inf is nullptr, the list is marked as unknown. */
 void speaker_health_collect_informer(
         struct announced_list *l, struct arena *arena, const struct informer *inf);

@@ -6,7 +6,7 @@ static void check(struct announced_spread *s, struct announced_entry *entry)
 {
         const char *problem = entry->spread_member
                 ? spread_groups_problem(&s->groups, service_of(entry->spread_member))
-                : NULL;
+                : nullptr;
         const bool is_new = problem && problem != entry->spread_problem;
 
         if (is_new)
@@ -30,13 +30,13 @@ static void collect(void *ctx, const struct spread_member *m)
 void announced_spread_update(
         struct announced_spread *s, struct announced_entry *entry, const struct service *service)
 {
-        const struct service *now = spread_group_name(service) ? service : NULL;
+        const struct service *now = spread_group_name(service) ? service : nullptr;
         CLEANUP(object_freep) struct object *old = entry->spread_member;
         struct announced_spread_members affected = { .n = 0 };
 
         spread_groups_each_dependent(&s->groups, service_of(old), collect, &affected);
         spread_groups_update(&s->groups, service_of(old), now, s->lb_class);
-        entry->spread_member = now ? object_ref(&now->meta) : NULL;
+        entry->spread_member = now ? object_ref(&now->meta) : nullptr;
         check(s, entry);
         spread_groups_each_dependent(&s->groups, now, collect, &affected);
         for (size_t i = 0; i < affected.n; i++)

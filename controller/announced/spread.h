@@ -16,8 +16,8 @@ struct announced_spread { /* Zero-initialize, and then set the first four fields
         struct spread_groups groups;
 };
 
-/* Records the current version of a Service, and takes a reference to it if it has the annotation. @service is NULL if
- * it is deleted or has no IP. */
+/* Records the current version of a Service, and takes a reference to it if it has the annotation. @service is
+ * nullptr if it is deleted or has no IP. */
 void announced_spread_update(
         struct announced_spread *s, struct announced_entry *entry, const struct service *service);
 void announced_spread_fini(struct announced_spread *s);

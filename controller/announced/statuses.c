@@ -69,7 +69,7 @@ static struct announced_entry *entry_of_bgp_status(struct announced_status *a, c
         const struct bgpstatus *s = bgpstatus_of(o);
 
         return s && s->node[0] != '\0' ? announced_entry_get(&a->index, s->service_ns, s->service_name)
-                                       : NULL;
+                                       : nullptr;
 }
 
 static void on_bgp_statuses_changed(struct announced_status *a, struct announced_entry *entry)
@@ -107,7 +107,7 @@ static struct announced_entry *entry_of_l2_status(struct announced_status *a, co
         const struct l2status *s = l2status_of(o);
         const bool is_written = s && s->node[0] != '\0' && s->service_name[0] != '\0';
 
-        return is_written ? announced_entry_get(&a->index, s->service_ns, s->service_name) : NULL;
+        return is_written ? announced_entry_get(&a->index, s->service_ns, s->service_name) : nullptr;
 }
 
 static void add_l2_status(struct announced_status *a, struct announced_entry *entry, const struct object *o)
@@ -162,7 +162,7 @@ static void on_synced(void *ctx)
 
 static int drop_l2_status(void *ctx, const struct object *o)
 {
-        on_change(ctx, o, NULL);
+        on_change(ctx, o, nullptr);
         return 0;
 }
 

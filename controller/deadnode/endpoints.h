@@ -18,7 +18,7 @@ struct dead_endpoints_input {
         const char *lb_class;
         const struct endpointslice_pods **slices; /* All EndpointSlices of the cluster; they are reordered. */
         size_t n_slices;
-        /* NULL if unknown. */
+        /* nullptr if unknown. */
         const struct service *(*find_service)(void *ctx, const char *ns, const char *name);
         bool (*is_silent)(void *ctx, const char *node); /* True if endpoints on @node cannot be relied on. */
         void *ctx;

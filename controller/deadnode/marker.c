@@ -33,11 +33,11 @@ enum { LEASES, SLICES, N_LISTS };
 struct dead_patch {
         struct dead_marker *m;
         const struct dead_pod *pod;
-        struct kube_request *request; /* NULL if this slot is free. */
+        struct kube_request *request; /* nullptr if this slot is free. */
 };
 
 struct dead_attempt {
-        struct object *node; /* A reference to the Node; NULL if no attempt is running. */
+        struct object *node; /* A reference to the Node; nullptr if no attempt is running. */
         struct dead_evidence evidence;
         struct node_probe probe, reporter_probes[DEAD_REPORTS_MAX];
         size_t n_reporter_probes;
@@ -71,7 +71,7 @@ static const struct node *find_node(const struct dead_marker *m, const char *nam
 {
         const struct informer *nodes = m->conf.cache(m->conf.ctx, "nodes");
 
-        return nodes ? node_of(informer_get(nodes, "", name)) : NULL;
+        return nodes ? node_of(informer_get(nodes, "", name)) : nullptr;
 }
 
 static const struct service *find_service(void *ctx, const char *ns, const char *name)
@@ -79,7 +79,7 @@ static const struct service *find_service(void *ctx, const char *ns, const char 
         const struct dead_marker *m = ctx;
         const struct informer *services = m->conf.cache(m->conf.ctx, "services");
 
-        return services ? service_of(informer_get(services, ns, name)) : NULL;
+        return services ? service_of(informer_get(services, ns, name)) : nullptr;
 }
 
 static bool is_silent(void *ctx, const char *name)
@@ -174,7 +174,7 @@ static void finish(struct dead_marker *m, bool retry)
                 node_probe_fini(&a->reporter_probes[i]);
         (void)arena_free(a->arena);
         (void)object_free(a->node);
-        *a = (struct dead_attempt){ .node = NULL };
+        *a = (struct dead_attempt){ .node = nullptr };
 }
 
 /* ---- patches ---- */
@@ -186,7 +186,7 @@ static void on_patched(void *ctx, const struct kube_response *res)
         const struct event_object on_pod = { "v1", "Pod", p->pod->ns, p->pod->name, p->pod->uid };
         int code = kube_response_code(res);
 
-        p->request = NULL;
+        p->request = nullptr;
         m->attempt.n_in_flight--;
         if (code == 0 && !m->closer.closing) {
                 m->attempt.n_marked++;
@@ -218,7 +218,7 @@ static int send_patch(struct dead_marker *m, struct dead_patch *p)
         buf_addf(&body,
                 "},\"status\":{\"conditions\":[{\"type\":\"Ready\",\"status\":\"False\",\"reason\":\"" REASON
                 "\",\"message\":\"metallb-c: the node does not answer\",\"lastTransitionTime\":\"%s\"}]}}",
-                json_time_format((int64_t)time(NULL), when));
+                json_time_format((int64_t)time(nullptr), when));
         return kube_send(m->conf.kube, &p->request,
                 &(struct kube_call){ .method = "PATCH",
                         .path = buf_str(&path),
@@ -383,7 +383,7 @@ static void on_timer(uv_timer_t *t)
 
 static void on_report(void *ctx, const struct object *old, const struct object *o)
 {
-        const char *text = o ? kv_get(&o->annotations, NODEREPORT_ANNOTATION) : NULL,
+        const char *text = o ? kv_get(&o->annotations, NODEREPORT_ANNOTATION) : nullptr,
                    *name = (o ? o : old)->name;
         CLEANUP(arena_freep) struct arena *a = arena_new(4096);
         struct dead_marker *m = ctx;
@@ -392,7 +392,7 @@ static void on_report(void *ctx, const struct object *old, const struct object *
         if (m->closer.closing || strncmp(name, STATE_PREFIX, strlen(STATE_PREFIX)) != 0)
                 return;
         dead_nodes_update(&m->table, name + strlen(STATE_PREFIX),
-                text && nodereport_decode(&r, a, text) == 0 ? &r : NULL,
+                text && nodereport_decode(&r, a, text) == 0 ? &r : nullptr,
                 o ? informer_revision(o->resource_version) : 0, now(m));
         /* The first list must be complete, or some silent nodes would not be counted. */
         if (m->table && informer_is_synced(m->reports) && !uv_is_active((uv_handle_t *)&m->timer))
@@ -447,7 +447,7 @@ int dead_marker_new(struct dead_marker **ret, const struct dead_marker_conf *con
                         .on_synced = on_reports_synced,
                         .ctx = m });
         if (r < 0) {
-                dead_marker_close(m, NULL, NULL);
+                dead_marker_close(m, nullptr, nullptr);
                 return r;
         }
         *ret = m;
@@ -456,7 +456,7 @@ int dead_marker_new(struct dead_marker **ret, const struct dead_marker_conf *con
 
 struct series *dead_marker_counter(struct metrics *reg)
 {
-        struct series *marked = NULL;
+        struct series *marked = nullptr;
         const struct metric_def defs[] = {
                 { METRIC_COUNTER, "metallb_controller_pods_marked_total",
                         "Pods that were marked as not ready because their node does not answer.",

@@ -16,7 +16,7 @@ struct dead_marker_conf { /* Copied by dead_marker_new(). The pointers are borro
         struct events *events;
         struct series *marked; /* From dead_marker_counter(). */
         const char *ns, *lb_class;
-        /* Returns the synced informer for "nodes" or "services", or NULL. */
+        /* Returns the synced informer for "nodes" or "services", or nullptr. */
         const struct informer *(*cache)(void *ctx, const char *resource);
         /* Returns whether a write that takes up to @for_ms may be sent now. */
         bool (*may_write)(void *ctx, unsigned for_ms);

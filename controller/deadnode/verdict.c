@@ -40,7 +40,7 @@ static void add_report(struct dead_node **table, const char *name, const char *r
 
 static bool reports_silent(const struct nodereport *r, const char *name)
 {
-        const struct nodereport_watched *watched = r ? nodereport_find_watched(r, name) : NULL;
+        const struct nodereport_watched *watched = r ? nodereport_find_watched(r, name) : nullptr;
 
         return watched && watched->is_silent;
 }
@@ -138,5 +138,5 @@ const char *dead_verdict_text(enum dead_verdict v)
         case DEAD_NOT_READY:
         case DEAD_TOO_FEW_REPORTS: break;
         }
-        return NULL;
+        return nullptr;
 }

@@ -29,8 +29,8 @@ struct dead_node { /* A node that is reported as silent, or whose Pods were mark
 };
 
 struct dead_node *dead_nodes_find(struct dead_node *table, const char *name);
-/* Replaces the reports of @reporter with the silent nodes in @r, which is NULL if the node report is gone. Frees
- * the entries that are no longer needed. */
+/* Replaces the reports of @reporter with the silent nodes in @r, which is nullptr if the node report is gone.
+ * Frees the entries that are no longer needed. */
 void dead_nodes_update(struct dead_node **table, const char *reporter, const struct nodereport *r,
         uint64_t revision, uint64_t now_ms);
 void dead_nodes_free(struct dead_node **table);
@@ -63,7 +63,7 @@ enum dead_verdict {
         DEAD_LEASE_RENEWED
 };
 
-/* @node is NULL if no speaker reports the node. */
+/* @node is nullptr if no speaker reports the node. */
 enum dead_verdict dead_decide(const struct dead_node *node, const struct dead_evidence *e);
-/* Explains a refusal to the user. Returns NULL for a verdict that needs no explanation. */
+/* Explains a refusal to the user. Returns nullptr for a verdict that needs no explanation. */
 const char *dead_verdict_text(enum dead_verdict v);

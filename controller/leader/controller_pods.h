@@ -10,5 +10,5 @@
         "limit=100&labelSelector=component%21%3Dspeaker%2Capp.kubernetes.io%2Fcomponent%21%3Dspeaker"
 
 /* True if @list proves that no controller other than the Pod @own_name runs in the namespace. @list may be
- * NULL. */
+ * nullptr. */
 bool controller_pods_is_alone(const cJSON *list, const char *own_name);

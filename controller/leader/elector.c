@@ -182,18 +182,18 @@ static void note_lease_denial(struct elector *el, const struct kube_response *re
 static void on_done(void *ctx, const struct kube_response *res)
 {
         struct elector *el = ctx;
-        CLEANUP(json_deletep) cJSON *object = NULL;
+        CLEANUP(json_deletep) cJSON *object = nullptr;
         enum lease_result result = classify_response(el, res);
         int code = kube_response_code(res);
 
-        el->request = NULL;
+        el->request = nullptr;
         if (!closer_finish_job(&el->closer))
                 return;
         el->healthy = res->status > 0 && code != ERR_BUSY;
         if (el->current_op.target == LEADER_LOCK_ON_LEASE)
                 note_lease_denial(el, res, result);
         if (result == LEASE_DONE)
-                /* On a parse error, object stays NULL and the lock is read again. */
+                /* On a parse error, object stays nullptr and the lock is read again. */
                 (void)!json_parse(&object, res->body, res->len);
         if (object && el->current_op.target == LEADER_LOCK_ON_LEASE)
                 detect_restore(el, object);
@@ -212,16 +212,16 @@ static void build_path(const struct elector *el, struct leader_lock_op op, struc
 
         if (op.target == LEADER_LOCK_ON_LEASE) {
                 kube_path(path, "coordination.k8s.io", "v1", el->ns, "leases",
-                        create ? NULL : LEADER_LOCK_LEASE_NAME, NULL);
+                        create ? nullptr : LEADER_LOCK_LEASE_NAME, nullptr);
         } else if (op.target == LEADER_LOCK_ON_POOLS) {
-                kube_path(path, "metallb.io", "v1beta1", el->ns, "ipaddresspools", NULL, NULL);
+                kube_path(path, "metallb.io", "v1beta1", el->ns, "ipaddresspools", nullptr, nullptr);
                 buf_adds(path, "?limit=1");
         } else if (op.target == LEADER_LOCK_ON_PODS) {
-                kube_path(path, "", "v1", el->ns, "pods", NULL, NULL);
+                kube_path(path, "", "v1", el->ns, "pods", nullptr, nullptr);
                 buf_addf(path, "?%s", CONTROLLER_PODS_QUERY);
         } else {
                 kube_path(path, "metallb.io", "v1beta1", el->ns, "configurationstates",
-                        op.action == LEASE_UPDATE ? LEADER_LOCK_CONFSTATE_NAME : NULL, NULL);
+                        op.action == LEASE_UPDATE ? LEADER_LOCK_CONFSTATE_NAME : nullptr, nullptr);
                 if (op.action == LEASE_READ)
                         buf_adds(path, "?fieldSelector=metadata.name%3D" LEADER_LOCK_CONFSTATE_NAME);
         }
@@ -279,7 +279,7 @@ static void finish_release(struct elector *el)
 {
         void (*done)(void *ctx) = el->on_released;
 
-        el->on_released = NULL;
+        el->on_released = nullptr;
         if (done)
                 done(el->released_ctx);
 }
@@ -298,7 +298,7 @@ static void step(struct elector *el)
                         closer_ref(&el->closer);
                         return;
                 }
-                leader_lock_handle_result(&el->lock, op, LEASE_FAILED, NULL, now_ms);
+                leader_lock_handle_result(&el->lock, op, LEASE_FAILED, nullptr, now_ms);
                 at_ms = now_ms + RETRY_MS;
         }
         if (el->lock.releasing)

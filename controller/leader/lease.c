@@ -138,7 +138,7 @@ static void evaluate_observed(struct lease *l, uint64_t now_ms)
 void lease_observe(struct lease *l, const cJSON *json, uint64_t now_ms)
 {
         struct lease_record record = { .duration_s = 0 };
-        bool exists = json != NULL, changed;
+        bool exists = json != nullptr, changed;
         uint64_t expiry_ms;
 
         if (!exists && l->observed.renew_time[0] != '\0') {

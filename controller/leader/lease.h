@@ -82,7 +82,7 @@ int lease_init(struct lease *l, const struct lease_conf *conf, uint64_t now_ms) 
 /* Returns the request to send now. For LEASE_WAIT, *ret_at_ms is the time at which to call again. */
 enum lease_action lease_next(const struct lease *l, uint64_t now_ms, uint64_t *ret_at_ms);
 
-/* Processes the result of a read. @json is the Lease from the API server, or NULL if the Lease does not
+/* Processes the result of a read. @json is the Lease from the API server, or nullptr if the Lease does not
  * exist. Fields of the wrong type are treated as absent. */
 void lease_observe(struct lease *l, const cJSON *json, uint64_t now_ms);
 /* Records that the Lease was deleted, which its last holder may not know yet. If this process is the holder,
@@ -103,7 +103,7 @@ void lease_format_object(struct lease *l, struct buf *out, const char *ns, const
  * ConfigurationState. */
 void lease_format_spec(struct lease *l, struct buf *out, uint64_t now_ms, int64_t wall_us, bool release);
 /* Processes the response to a write. For LEASE_DONE, @json is the returned object, whose resourceVersion is
- * the precondition for the next write. @json may be NULL. */
+ * the precondition for the next write. @json may be nullptr. */
 void lease_write_done(struct lease *l, enum lease_result result, const cJSON *json, uint64_t now_ms);
 
 bool lease_is_held(const struct lease *l, uint64_t now_ms);

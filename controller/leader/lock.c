@@ -172,7 +172,7 @@ static void on_lease_result(struct leader_lock *l, enum lease_action action, enu
         if (action != LEASE_READ) {
                 lease_write_done(&l->lease, result, json, now_ms);
         } else if (result == LEASE_MISSING || (result == LEASE_DONE && json)) {
-                lease_observe(&l->lease, result == LEASE_DONE ? json : NULL, now_ms);
+                lease_observe(&l->lease, result == LEASE_DONE ? json : nullptr, now_ms);
                 note_lock_readable(l, &l->lease, now_ms);
                 if (is_held_by_other(&l->lease, now_ms)) {
                         l->uses_annotation = l->lockless = false;
@@ -192,10 +192,10 @@ static const cJSON *find_confstate(const cJSON *list)
         cJSON_ArrayForEach (o, json_at(list, "items"))
                 if (strcmp(json_str_at(o, "metadata.name", ""), LEADER_LOCK_CONFSTATE_NAME) == 0)
                         return o;
-        return NULL;
+        return nullptr;
 }
 
-/* Parses the annotation of @confstate. Returns the leader record wrapped as a Lease object, or NULL if the
+/* Parses the annotation of @confstate. Returns the leader record wrapped as a Lease object, or nullptr if the
  * annotation is absent or holds the Lease marker. */
 static cJSON *parse_annotation(const cJSON *confstate, bool *ret_has_marker)
 {
@@ -206,7 +206,7 @@ static cJSON *parse_annotation(const cJSON *confstate, bool *ret_has_marker)
 
         *ret_has_marker = text && strcmp(text, LEADER_LOCK_LEASE_MARKER) == 0;
         if (!text || *ret_has_marker)
-                return NULL;
+                return nullptr;
         lease = cJSON_CreateObject();
         /* A record that cannot be parsed counts as having no holder. */
         if (json_parse(&spec, text, strlen(text)) == 0)
@@ -245,7 +245,7 @@ static void observe_annotation(struct leader_lock *l, const cJSON *record, uint6
  * process still holds the annotation lock, the release is sent again. */
 static void on_read_while_releasing(struct leader_lock *l, const cJSON *confstate)
 {
-        CLEANUP(json_deletep) cJSON *record = NULL;
+        CLEANUP(json_deletep) cJSON *record = nullptr;
         bool has_marker;
 
         l->release_conflicted = false;
@@ -293,7 +293,7 @@ static void observe_confstate(
 static void on_confstate_read(struct leader_lock *l, bool lease_was_denied, enum lease_result result,
         const cJSON *json, uint64_t now_ms)
 {
-        CLEANUP(json_deletep) cJSON *record = NULL;
+        CLEANUP(json_deletep) cJSON *record = nullptr;
         bool is_served = result != LEASE_MISSING, has_marker = false;
         const cJSON *confstate = find_confstate(json);
 
@@ -326,7 +326,7 @@ static void on_confstate_read(struct leader_lock *l, bool lease_was_denied, enum
 static void on_confstate_written(
         struct leader_lock *l, enum lease_result result, const cJSON *json, uint64_t now_ms)
 {
-        CLEANUP(json_deletep) cJSON *record = NULL;
+        CLEANUP(json_deletep) cJSON *record = nullptr;
         bool has_marker;
 
         if (result == LEASE_DONE) {
@@ -388,7 +388,7 @@ static bool is_marker_due(const struct leader_lock *l, uint64_t now_ms)
 static void on_marker_result(
         struct leader_lock *l, enum lease_action action, const cJSON *json, uint64_t now_ms)
 {
-        CLEANUP(json_deletep) cJSON *record = NULL;
+        CLEANUP(json_deletep) cJSON *record = nullptr;
         const cJSON *confstate = action == LEASE_READ ? find_confstate(json) : json;
         const char *holder;
         bool has_rival;

@@ -100,8 +100,8 @@ struct leader_lock_op leader_lock_next(struct leader_lock *l, uint64_t now_ms, u
 /* Appends the body for the write @op. @now_ms and @wall_us are as for lease_format_object(). */
 void leader_lock_format_body(struct leader_lock *l, struct leader_lock_op op, struct buf *out, const char *ns,
         uint64_t now_ms, int64_t wall_us);
-/* Processes the response to @op. @json is the body of a successful response, or NULL if there is none or it
- * cannot be parsed. */
+/* Processes the response to @op. @json is the body of a successful response, or nullptr if there is none or
+ * it cannot be parsed. */
 void leader_lock_handle_result(struct leader_lock *l, struct leader_lock_op op, enum lease_result result,
         const cJSON *json, uint64_t now_ms);
 

@@ -22,7 +22,7 @@
 
 static uint64_t hash_text(uint64_t h, const char *text)
 {
-        return fnv_text(h, text ? text : "\1"); /* NULL must hash differently from "". */
+        return fnv_text(h, text ? text : "\1"); /* nullptr must hash differently from "". */
 }
 
 /* Shortens @h to the hash of a part, which is never 0. */
@@ -47,8 +47,8 @@ static uint32_t hash_annotations(const char *pool, const char *old_pool, const c
         return part_hash(hash_text(hash_text(hash_text(FNV_BASIS, pool), old_pool), record));
 }
 
-/* @reason is NULL for an absent condition. The history of conflict.h, which follows a semicolon, is left out,
- * because its times differ when a removed condition is written again. */
+/* @reason is nullptr for an absent condition. The history of conflict.h, which follows a semicolon, is left
+ * out, because its times differ when a removed condition is written again. */
 static uint32_t hash_condition(const char *reason, const char *message)
 {
         return part_hash(fnv_bytes(hash_text(FNV_BASIS, reason), message, strcspn(message, ";")));
@@ -58,7 +58,7 @@ static uint32_t hash_stored_condition(const struct service *service, const char 
 {
         const struct condition *c = condition_get(&service->conditions, type);
 
-        return c ? hash_condition(c->reason, c->message) : hash_condition(NULL, "");
+        return c ? hash_condition(c->reason, c->message) : hash_condition(nullptr, "");
 }
 
 static uint32_t hash_written_condition(const struct service *service, const char *type,
@@ -66,7 +66,7 @@ static uint32_t hash_written_condition(const struct service *service, const char
 {
         if (action == PATCH_KEEP)
                 return hash_stored_condition(service, type);
-        return action == PATCH_SET ? hash_condition(reason, message) : hash_condition(NULL, "");
+        return action == PATCH_SET ? hash_condition(reason, message) : hash_condition(nullptr, "");
 }
 
 /* Hashes the condition Announced and the record of used IPs as they are after @a has been written. */
@@ -99,14 +99,14 @@ struct drift_write drift_describe_write(
         const struct service *service, const struct plan *p, const struct patch_announced *announced)
 {
         const struct plan_condition *c = p->condition;
-        const uint32_t absent = hash_condition(NULL, "");
+        const uint32_t absent = hash_condition(nullptr, "");
         const bool annotations_differ = p->pool_differs || p->record_differs;
         struct drift_write w = { .reverted = 0 };
 
         if (p->ingress_differs)
                 w.content[DRIFT_INGRESS] = hash_entries(p->ingress, p->n_ingress);
         if (annotations_differ)
-                w.content[DRIFT_POOL] = hash_annotations(p->pool, NULL, p->record);
+                w.content[DRIFT_POOL] = hash_annotations(p->pool, nullptr, p->record);
         if (p->condition_differs)
                 w.content[DRIFT_ALLOCATED] = c ? hash_condition(c->reason, c->message) : absent;
         if (patch_announced_differs(service, announced))

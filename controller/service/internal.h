@@ -151,7 +151,7 @@ void reconciler_wake_release_waiters(struct reconciler *s);
 struct reconciler_item *reconciler_item_find(struct reconciler *s, const char *key);
 /* Finds or creates the item of a Service. */
 struct reconciler_item *reconciler_item_get(struct reconciler *s, const char *ns, const char *name);
-/* Returns the cached Service, or NULL if it was deleted. */
+/* Returns the cached Service, or nullptr if it was deleted. */
 const struct service *reconciler_item_service(const struct reconciler_item *item);
 
 /* ---- release.c ---- */

@@ -10,7 +10,7 @@ static struct reconciler_item *first_waiting(const struct tree *list)
 {
         struct tree_node *n = tree_first(list);
 
-        return n ? container_of(n, struct reconciler_item, by_due) : NULL;
+        return n ? container_of(n, struct reconciler_item, by_due) : nullptr;
 }
 
 uint64_t reconciler_first_due_ms(const struct tree *list)
@@ -136,7 +136,7 @@ struct reconciler_item *reconciler_item_find(struct reconciler *s, const char *k
 {
         struct tree_node *n = tree_find(&s->items, key, key_cmp);
 
-        return n ? container_of(n, struct reconciler_item, node) : NULL;
+        return n ? container_of(n, struct reconciler_item, node) : nullptr;
 }
 
 struct reconciler_item *reconciler_item_get(struct reconciler *s, const char *ns, const char *name)
@@ -167,5 +167,5 @@ const struct service *reconciler_item_service(const struct reconciler_item *item
 {
         const struct object *o = informer_get(item->reconciler->conf.services, item->ns, item->name);
 
-        return o ? service_of(o) : NULL;
+        return o ? service_of(o) : nullptr;
 }

@@ -81,8 +81,8 @@ void reconciler_metrics_init(struct reconciler_metrics *metrics, struct metrics 
 {
         static const char *const results[RECONCILER_N_RESULTS] = { "success", "error", "requeue",
                 "requeue_after" };
-        struct metrics_family *by_result = NULL;
-        struct series *max_workers = NULL;
+        struct metrics_family *by_result = nullptr;
+        struct series *max_workers = nullptr;
         const struct metric_def defs[] = {
                 { METRIC_COUNTER, "controller_runtime_reconcile_total", "Service reconciles by result.",
                         .labels = { "controller", "result" }, .family = &by_result },

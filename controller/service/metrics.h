@@ -28,7 +28,7 @@ struct reconciler_metrics { /* A zeroed struct is valid and exports nothing. */
                 *queue_duration, *retries;
 };
 
-/* @m may be NULL. */
+/* @m may be nullptr. */
 void reconciler_metrics_init(struct reconciler_metrics *metrics, struct metrics *m, unsigned max_writing);
 void reconciler_metrics_set_load(struct reconciler_metrics *metrics, size_t queued, size_t writing);
 /* Call when a Service is taken from the queue. */

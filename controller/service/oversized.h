@@ -11,7 +11,7 @@ struct oversized_services {
         struct series *gauge;
 };
 
-/* The pointers are borrowed, and @reg may be NULL. */
+/* The pointers are borrowed, and @reg may be nullptr. */
 void oversized_init(
         struct oversized_services *o, struct events *events, const char *lb_class, struct metrics *reg);
 void oversized_fini(struct oversized_services *o);

@@ -25,7 +25,7 @@ static const struct plan_event *find_clear_event(const struct plan_event *v, siz
         for (size_t i = 0; i < n; i++)
                 if (strcmp(v[i].reason, "ClearAssignment") == 0)
                         return &v[i];
-        return NULL;
+        return nullptr;
 }
 
 struct pending_events *pending_events_new(const struct pending_events *old, const char *ns, const char *name,
@@ -34,8 +34,8 @@ struct pending_events *pending_events_new(const struct pending_events *old, cons
         const struct plan_event *lost =
                 old && strcmp(old->object.uid, uid) == 0 && !find_clear_event(p->events, p->n_events)
                 ? find_clear_event(old->v, old->n)
-                : NULL;
-        size_t kept = lost != NULL;
+                : nullptr;
+        size_t kept = lost != nullptr;
         struct arena *a = arena_new(512);
         struct pending_events *pending = arena_calloc(a, 1, sizeof(*pending));
         struct plan_event *v = arena_calloc(a, kept + p->n_events + 1, sizeof(*v));
@@ -55,7 +55,7 @@ struct pending_events *pending_events_free(struct pending_events *pending)
 {
         if (pending)
                 arena_free(pending->arena);
-        return NULL;
+        return nullptr;
 }
 
 void pending_events_record(const struct pending_events *pending, struct events *events)

@@ -34,8 +34,8 @@ struct reconciler_conf { /* All pointers are borrowed and must stay valid until 
         void (*before_batch)(void *ctx); /* Must apply all known pool and node changes to the allocator. */
         /* Called after Services were planned, because pool counters may have changed. */
         void (*after_batch)(void *ctx);
-        /* Returns the desired ANNOUNCED_CONDITION of a Service. @s is NULL if the Service is deleted, has no
-         * address, or is not managed by this controller. If the callback is NULL, the condition is left
+        /* Returns the desired ANNOUNCED_CONDITION of a Service. @s is nullptr if the Service is deleted, has
+         * no address, or is not managed by this controller. If the callback is nullptr, the condition is left
          * unchanged. */
         struct patch_announced (*announced_condition)(
                 void *ctx, const char *ns, const char *name, const struct service *s);

@@ -20,7 +20,7 @@ void reconciler_release_set(struct reconciler_item *item, const struct ip *ips, 
 
 static bool stays_in_status(const struct reconciler_item *item, const struct plan *p, const struct ip *ip)
 {
-        return p ? service_find_ingress(p->ingress, p->n_ingress, ip) != NULL
+        return p ? service_find_ingress(p->ingress, p->n_ingress, ip) != nullptr
                  : ipam_is_assigned(item->reconciler->conf.ipam, item->key, ip);
 }
 
@@ -31,12 +31,12 @@ static bool is_write_unobserved(const struct reconciler_item *item)
 }
 
 /* Marks as pending release the addresses that are in the Service's status but will not stay there. With a
- * plan, these are the addresses that the plan removes. Without a plan (@p is NULL), they are the addresses
+ * plan, these are the addresses that the plan removes. Without a plan (@p is nullptr), they are the addresses
  * that the Service no longer owns, whether they are already in the status or are just being written. */
 void reconciler_release_track(
         struct reconciler_item *item, const struct service *service, const struct plan *p)
 {
-        const struct service_ingress *v = service ? service->ingress : NULL;
+        const struct service_ingress *v = service ? service->ingress : nullptr;
         bool may_lose_ips = service && (!p || p->ingress_differs);
         size_t n_ingress = may_lose_ips ? service->n_ingress : 0;
         size_t n_written = !p && is_write_unobserved(item) ? item->n_written_ips : 0;
@@ -64,7 +64,7 @@ void reconciler_release_track_swapped(struct reconciler *s)
                 struct reconciler_item *item = reconciler_item_find(s, key);
 
                 if (item)
-                        reconciler_release_track(item, reconciler_item_service(item), NULL);
+                        reconciler_release_track(item, reconciler_item_service(item), nullptr);
         }
 }
 
@@ -73,15 +73,15 @@ void reconciler_release_track_swapped(struct reconciler *s)
  * them back. If the response cannot be decoded, the pending releases stay unchanged until the next plan. */
 void reconciler_release_on_written(struct reconciler_item *item, const struct writer_response *response)
 {
-        CLEANUP(object_freep) struct object *stored = NULL;
-        CLEANUP(json_deletep) cJSON *json = NULL;
+        CLEANUP(object_freep) struct object *stored = nullptr;
+        CLEANUP(json_deletep) cJSON *json = nullptr;
 
         assert(item->state == RECONCILER_WRITING); /* may_remove_ip is valid only in this state. */
         if (item->may_remove_ip &&
                 (json_parse(&json, response->text, response->len) < 0 ||
                         service_decode_announced(&stored, json) < 0))
                 return;
-        reconciler_release_track(item, service_of(stored), NULL);
+        reconciler_release_track(item, service_of(stored), nullptr);
 }
 
 /* Records a warning event that @ip is still in the status of the Service @blocker_key. Called after a wait of
@@ -103,7 +103,8 @@ static void record_blocked_event(struct reconciler_item *item, const struct serv
 static bool is_wait_cycle(const struct reconciler_item *item, const struct reconciler_item *other)
 {
         for (int i = 0; i < IPAM_SWAP_MAX && other && other != item; i++)
-                other = reconciler_item_waits_for(other, RECONCILER_WAIT_RELEASE) ? other->blocked_by : NULL;
+                other = reconciler_item_waits_for(other, RECONCILER_WAIT_RELEASE) ? other->blocked_by
+                                                                                  : nullptr;
         return other == item;
 }
 
@@ -115,7 +116,7 @@ static void wait_for_release(struct reconciler_item *item, struct reconciler_ite
 }
 
 /* Returns the item of another Service whose status still has an address that @p adds, and stores that address
- * in @ret_ip. Returns NULL if there is none. */
+ * in @ret_ip. Returns nullptr if there is none. */
 static struct reconciler_item *find_previous_owner(const struct reconciler_item *item,
         const struct service *service, const struct plan *p, struct ip *ret_ip)
 {
@@ -125,13 +126,13 @@ static struct reconciler_item *find_previous_owner(const struct reconciler_item 
                 bool is_added = ip_parse(ret_ip, p->ingress[i].ip) == 0 &&
                         !service_find_ingress(service->ingress, service->n_ingress, ret_ip);
                 const char *key =
-                        is_added ? ipam_pending_release_owner(s->conf.ipam, ret_ip, item->key) : NULL;
-                struct reconciler_item *other = key ? reconciler_item_find(s, key) : NULL;
+                        is_added ? ipam_pending_release_owner(s->conf.ipam, ret_ip, item->key) : nullptr;
+                struct reconciler_item *other = key ? reconciler_item_find(s, key) : nullptr;
 
                 if (other)
                         return other;
         }
-        return NULL;
+        return nullptr;
 }
 
 /* Postpones the write and returns true if an address that the plan adds, or that the Service requests, is
@@ -144,7 +145,7 @@ bool reconciler_release_blocks_write(
                  due_ms = item->wait_reason == RECONCILER_WAIT_RELEASE ? item->due_ms
                                                                        : now_ms + RELEASE_WAIT_MS;
         uint64_t left_ms = due_ms - MIN(due_ms, now_ms);
-        struct reconciler_item *blocker = p->blocked_by ? reconciler_item_find(s, p->blocked_by) : NULL;
+        struct reconciler_item *blocker = p->blocked_by ? reconciler_item_find(s, p->blocked_by) : nullptr;
         struct ip ip;
 
         /* The wait reason of a waiting item selects its wait list, and must not be reset. */

@@ -16,7 +16,7 @@
 static const char *describe_conflict(struct arena *a, const struct reconciler_item *item,
         const struct service *service, enum drift_conflict conflict)
 {
-        bool has_old_annotation = kv_get(&service->meta.annotations, PLAN_OLD_POOL_ANNOTATION) != NULL;
+        bool has_old_annotation = kv_get(&service->meta.annotations, PLAN_OLD_POOL_ANNOTATION) != nullptr;
         const char *foreign;
 
         if (conflict == DRIFT_CONFLICT_ANNOTATION)

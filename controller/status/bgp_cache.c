@@ -14,7 +14,7 @@
 struct bgp_cache_resource {
         struct bgp_cache *cache;
         const struct resource_type *type;
-        struct informer *inf; /* NULL until it is needed. */
+        struct informer *inf; /* nullptr until it is needed. */
         bool is_unavailable;
 };
 
@@ -30,7 +30,7 @@ static const struct informer *usable_informer(const struct bgp_cache_resource *r
 {
         bool is_usable = resource->inf && informer_is_synced(resource->inf) && !resource->is_unavailable;
 
-        return is_usable ? resource->inf : NULL;
+        return is_usable ? resource->inf : nullptr;
 }
 
 const struct informer *bgp_cache_informer(const struct bgp_cache *c, enum bgpconf_kind kind)
@@ -50,7 +50,7 @@ bool bgp_cache_is_loading(const struct bgp_cache *c)
 
 bool bgp_cache_has_statuses(const struct bgp_cache *c)
 {
-        return usable_informer(&c->resources[STATUSES]) != NULL;
+        return usable_informer(&c->resources[STATUSES]) != nullptr;
 }
 
 static void on_status(void *ctx, const struct object *old, const struct object *o)

@@ -29,6 +29,6 @@ void bgp_cache_close(struct bgp_cache *c, void (*closed)(void *ctx), void *ctx);
 
 /* True while the first list of BGPAdvertisements or ServiceBGPStatuses is still expected. */
 bool bgp_cache_is_loading(const struct bgp_cache *c);
-/* Returns NULL if the objects are unknown. */
+/* Returns nullptr if the objects are unknown. */
 const struct informer *bgp_cache_informer(const struct bgp_cache *c, enum bgpconf_kind kind);
 bool bgp_cache_has_statuses(const struct bgp_cache *c); /* False if the ServiceBGPStatuses are unknown. */

@@ -43,8 +43,8 @@ struct cr_sync_item {
         bool extended; /* The last write included the extended fields, which upstream MetalLB's CRD lacks. */
         struct log_limit rejection_limit; /* Rate limit for reporting rejected writes. */
         struct writer_failures failures; /* The failures of @job. */
-        struct writer_job *job; /* The write in progress; NULL if none. */
-        /* The resourceVersion that the last write was based on, or NULL. While the cache still has this
+        struct writer_job *job; /* The write in progress; nullptr if none. */
+        /* The resourceVersion that the last write was based on, or nullptr. While the cache still has this
          * version, the write has not been observed. */
         char *rv;
         char *body; /* The patch of the job in flight. */
@@ -175,14 +175,14 @@ static void handle_denied(struct cr_sync *sync, const char *message)
  * patch, and whether a watch event will follow. */
 static void check_response(struct cr_sync_item *item, const struct writer_response *response)
 {
-        CLEANUP(json_deletep) cJSON *object = NULL, *patched = NULL, *patch = NULL;
+        CLEANUP(json_deletep) cJSON *object = nullptr, *patched = nullptr, *patch = nullptr;
 
         if (json_parse(&object, response->text, response->len) < 0 ||
                 json_parse(&patch, item->body, strlen(item->body)) < 0)
                 return; /* The response is truncated. The next reconcile shows the result. */
         if (strcmp(json_str_at(object, "metadata.resourceVersion", ""), item->rv) == 0) {
                 free(item->rv);
-                item->rv = NULL; /* The write changed nothing, so no watch event will follow. */
+                item->rv = nullptr; /* The write changed nothing, so no watch event will follow. */
         }
         patched = cJSON_Duplicate(object, true);
         cJSON_DeleteItemFromObjectCaseSensitive(patch, "metadata");
@@ -198,7 +198,7 @@ static void report_rejection(struct cr_sync_item *item, const struct writer_resp
         const struct cr_sync_conf *c = &item->sync->conf;
         const struct event_object involved = { "metallb.io/v1beta1", c->kind, c->ns, item->name, item->uid };
 
-        if (!log_limit_ok(&item->rejection_limit, now(item->sync), EVENT_INTERVAL_MS, NULL))
+        if (!log_limit_ok(&item->rejection_limit, now(item->sync), EVENT_INTERVAL_MS, nullptr))
                 return;
         log_warn("the API server rejects the status update of an object, retrying every minute",
                 F_STR("resource", c->resource), F_STR("name", item->name), F_INT("code", response->status),
@@ -259,7 +259,7 @@ static void on_written(void *ctx, const struct writer_response *response)
 
         assert(item->job && item->rv);
         assert(sync->n_jobs > 0);
-        item->job = NULL;
+        item->job = nullptr;
         sync->n_jobs--;
         if (response->result == WRITER_DONE) {
                 sync->denied_until_ms = 0;
@@ -268,7 +268,7 @@ static void on_written(void *ctx, const struct writer_response *response)
                 check_response(item, response);
         } else { /* The write failed, so no watch event will follow. */
                 free(item->rv);
-                item->rv = NULL;
+                item->rv = nullptr;
                 item->desired_changed = true;
         }
         if (response->result == WRITER_REJECTED)
@@ -276,7 +276,7 @@ static void on_written(void *ctx, const struct writer_response *response)
         else if (response->result == WRITER_CONFLICT)
                 schedule_item(item);
         free(item->body);
-        item->body = NULL;
+        item->body = nullptr;
         arm_timer(sync);
 }
 

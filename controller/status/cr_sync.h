@@ -28,13 +28,13 @@ struct cr_sync_conf { /* All pointers are borrowed and must stay valid until the
         const char *ns;
         const char *resource, *kind; /* Static strings, such as "ipaddresspools" and "IPAddressPool". */
         struct events *events;
-        /* Returns the cached object, or NULL if the object does not exist. */
+        /* Returns the cached object, or nullptr if the object does not exist. */
         const struct object *(*find)(void *ctx, const char *name);
         /* Compares the status of @o with the desired status. If they differ, appends a merge patch to @body
          * and returns true. @extended is false if the installed CRD is upstream MetalLB's, which lacks the
          * extended fields. Called whenever the object is due for a reconcile. */
         bool (*build_patch)(void *ctx, const struct object *o, bool extended, struct buf *body);
-        /* Called after each batch of reconciles, in the same loop iteration. May be NULL. */
+        /* Called after each batch of reconciles, in the same loop iteration. May be nullptr. */
         void (*on_batch_done)(void *ctx);
         void *ctx;
         /* Interval for reverting repeated drift and for retrying a rejected write; 0 means one minute. */

@@ -27,7 +27,7 @@ struct l2adv_status {
         struct l2adv_status_conf conf;
         struct cr_sync *sync;
         struct tree problems;
-        /* Cached objects for the current batch; snapshot.pools is NULL until the snapshot is built. */
+        /* Cached objects for the current batch; snapshot.pools is nullptr until the snapshot is built. */
         struct diagnose_l2adv_input snapshot;
         bool speakers_pending; /* In the current batch, the nodes' interfaces are not known yet. */
         /* Result of l2adv_status_enqueue_with_ifaces(): at least one L2Advertisement names interfaces. */
@@ -39,7 +39,7 @@ struct l2adv_status {
 
 void l2adv_status_end_batch(struct l2adv_status *s)
 {
-        s->snapshot = (struct diagnose_l2adv_input){ .pools = NULL };
+        s->snapshot = (struct diagnose_l2adv_input){ .pools = nullptr };
 }
 
 /* Returns the snapshot of the current batch, which is built on first use. */
@@ -51,7 +51,7 @@ static const struct diagnose_l2adv_input *get_snapshot(struct l2adv_status *s)
 
         if (snapshot->pools)
                 return snapshot;
-        snapshot->nodes_known = nodes != NULL;
+        snapshot->nodes_known = nodes != nullptr;
         snapshot->speakers_disabled = s->conf.speakers_disabled;
         snapshot->speakers = s->conf.speakers(s->conf.ctx);
         s->speakers_pending = !snapshot->speakers && s->conf.speakers_pending(s->conf.ctx);
@@ -101,7 +101,7 @@ static bool is_new_problem(struct l2adv_status *s, const char *kind, const char 
 
         buf_addf(&key, "%s/%s", kind, name);
         n = tree_find(&s->problems, buf_str(&key), problem_key_cmp);
-        problem = n ? container_of(n, struct logged_problem, node) : NULL;
+        problem = n ? container_of(n, struct logged_problem, node) : nullptr;
         if (result->ok) {
                 if (problem)
                         tree_remove(&s->problems, &problem->node);
@@ -184,7 +184,7 @@ static bool must_wait_for_bgp(
 bool l2adv_status_evaluate_pool(
         struct l2adv_status *s, const struct pool *pool, struct diagnose_l2adv_result *ret)
 {
-        const struct diagnose_l2adv_input *snapshot = s->conf.l2advs(s->conf.ctx) ? get_snapshot(s) : NULL;
+        const struct diagnose_l2adv_input *snapshot = s->conf.l2advs(s->conf.ctx) ? get_snapshot(s) : nullptr;
 
         if (!snapshot || (s->speakers_pending && pool_depends_on_ifaces(snapshot, pool)))
                 return false;
@@ -204,7 +204,7 @@ static const struct object *find_cached(void *ctx, const char *name)
         const struct l2adv_status *s = ctx;
         const struct informer *l2advs = s->conf.l2advs(s->conf.ctx);
 
-        return l2advs ? informer_get(l2advs, s->conf.ns, name) : NULL;
+        return l2advs ? informer_get(l2advs, s->conf.ns, name) : nullptr;
 }
 
 /* Implements cr_sync_conf.build_patch for an L2Advertisement. Upstream MetalLB's CRD has none of its status

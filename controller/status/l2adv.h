@@ -19,10 +19,10 @@ struct l2adv_status_conf {
         struct writer *writer;
         struct events *events;
         const char *ns;
-        /* Return the L2Advertisement and Node informers, or NULL while those objects are not available. */
+        /* Return the L2Advertisement and Node informers, or nullptr while those objects are not available. */
         const struct informer *(*l2advs)(void *ctx), *(*nodes)(void *ctx);
         /* Returns the speaker summary (speaker_health.h), which includes each node's network interfaces, or
-         * NULL if it is not available. */
+         * nullptr if it is not available. */
         const struct announced_speakers *(*speakers)(void *ctx);
         /* Returns true while the speaker summary is still expected. Conditions that depend on the nodes'
          * interfaces are not written during that time. */

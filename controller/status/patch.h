@@ -31,7 +31,7 @@ struct patch_announced { /* The desired ANNOUNCED_CONDITION of a Service, and it
 bool patch_announced_differs(const struct service *s, const struct patch_announced *announced);
 
 /* Appends a patch with the parts of the plan @p and the condition @announced that differ from the Service @s.
- * The resourceVersion of @s is the precondition. A NULL @announced means PATCH_KEEP. @wall_s (Unix time)
+ * The resourceVersion of @s is the precondition. A nullptr @announced means PATCH_KEEP. @wall_s (Unix time)
  * becomes the lastTransitionTime of a condition whose status changes; other conditions keep their time. */
 void patch_service(struct buf *out, const struct service *s, const struct plan *p,
         const struct patch_announced *announced, int64_t wall_s);

@@ -16,7 +16,7 @@ static cJSON *set_member(cJSON *object, const char *key, cJSON *value)
 static int merge_condition(cJSON *list, const cJSON *c)
 {
         const char *type = json_str_at(c, "type", "");
-        bool drop = json_at(c, "$patch") != NULL;
+        bool drop = json_at(c, "$patch") != nullptr;
         cJSON *old;
         int at = 0;
 

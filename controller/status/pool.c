@@ -25,7 +25,7 @@ struct pool_status_entry {
         bool is_awaited; /* A Service waits for a free address of the pool. */
         bool invalid;
         bool has_selectors; /* The pool is restricted to certain namespaces or Services. */
-        char *logged_error; /* The error last logged; NULL if the pool is valid. */
+        char *logged_error; /* The error last logged; nullptr if the pool is valid. */
         struct series *gauges[N_GAUGES];
         char name[];
 };
@@ -82,7 +82,7 @@ static struct pool_status_entry *entry_find(const struct pool_status *p, const c
 {
         struct tree_node *n = tree_find(&p->entries, name, compare_name);
 
-        return n ? entry_of(n) : NULL;
+        return n ? entry_of(n) : nullptr;
 }
 
 static const struct object *find_cached(void *ctx, const char *name)
@@ -224,14 +224,15 @@ static void report_error(struct pool_status_entry *entry, const struct ipam_pool
         const struct event_object pool_ref = { "metallb.io/v1beta1", "IPAddressPool", entry->p->conf.ns,
                 entry->name, "" };
         const struct object *o = find_cached(entry->p, entry->name);
-        const struct condition *c = o ? condition_get(&pool_of(o)->conditions, PATCH_CONDITION_VALID) : NULL;
+        const struct condition *c =
+                o ? condition_get(&pool_of(o)->conditions, PATCH_CONDITION_VALID) : nullptr;
         struct event_object involved = pool_ref;
 
         if (!info->error) {
                 if (entry->logged_error)
                         log_info("the pool is valid again", F_STR("pool", entry->name));
                 free(entry->logged_error);
-                entry->logged_error = NULL;
+                entry->logged_error = nullptr;
                 return;
         }
         if (entry->logged_error && strcmp(entry->logged_error, info->error) == 0)
@@ -279,7 +280,7 @@ static void update_entry(void *ctx, const struct ipam_pool_info *info)
 
         p->errors_changed |= !known || entry->invalid || info->error;
         p->n_invalid -= entry->invalid;
-        entry->invalid = info->error != NULL;
+        entry->invalid = info->error != nullptr;
         p->n_invalid += entry->invalid;
         set_gauges(entry, info);
         report_error(entry, info);

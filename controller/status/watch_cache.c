@@ -29,7 +29,7 @@ cJSON *watch_cache_get(const struct watch_cache *cache, const char *name, const 
         uint64_t rv_hash = fnv_text(FNV_BASIS, rv);
 
         for (size_t i = 0; i < WATCH_CACHE_EVENTS; i++) {
-                CLEANUP(json_deletep) cJSON *event = NULL;
+                CLEANUP(json_deletep) cJSON *event = nullptr;
                 const char *text = cache->v[i].text;
                 cJSON *object;
 
@@ -46,5 +46,5 @@ cJSON *watch_cache_get(const struct watch_cache *cache, const char *name, const 
                         cJSON_GetObjectItemCaseSensitive(object, "metadata"), "managedFields");
                 return object;
         }
-        return NULL;
+        return nullptr;
 }

@@ -21,5 +21,5 @@ void watch_cache_fini(struct watch_cache *cache);
 /* Stores a copy of @event, replacing the oldest one. */
 void watch_cache_put(struct watch_cache *cache, const char *rv, const char *event, size_t len);
 /* Returns the object @name at resourceVersion @rv, without managedFields. The caller frees the result.
- * Returns NULL if that version is not cached. */
+ * Returns nullptr if that version is not cached. */
 cJSON *watch_cache_get(const struct watch_cache *cache, const char *name, const char *rv) MUST_CHECK;

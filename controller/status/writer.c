@@ -128,7 +128,7 @@ static void job_finish(struct writer_job *j, enum writer_result result, int stat
         struct writer *w = j->w;
 
         assert(!j->request); /* The request's callback would get a freed job. */
-        job_move(j, NULL);
+        job_move(j, nullptr);
         series_add(metrics_with(w->results, j->resource, result_names[result]), 1);
         /* The callback may send or drop jobs, and may stop or close the writer. */
         j->on_done(j->ctx, &response);
@@ -277,7 +277,7 @@ static void on_written(void *ctx, const struct kube_response *res)
         struct writer *w = j->w;
 
         assert(j->list == &w->in_flight);
-        j->request = NULL;
+        j->request = nullptr;
         handle_response(j, res);
         if (closer_finish_job(&w->closer))
                 process_queue(w);
@@ -313,8 +313,8 @@ static int send_request(struct writer_job *j, const char *method, const char *ve
 /* Applies the job's patch to @object and sends the result with PUT. */
 static int send_put(struct writer_job *j, cJSON *object)
 {
-        CLEANUP(json_deletep) cJSON *patch = NULL;
-        CLEANUP(freep) char *body = NULL;
+        CLEANUP(json_deletep) cJSON *patch = nullptr;
+        CLEANUP(freep) char *body = nullptr;
         int r;
 
         if (strcmp(json_str_at(object, "metadata.resourceVersion", ""), j->rv) != 0)
@@ -325,7 +325,7 @@ static int send_put(struct writer_job *j, cJSON *object)
         if (r < 0)
                 return r;
         body = cJSON_PrintUnformatted(object);
-        return send_request(j, "PUT", "update", NULL, body, strlen(body), on_written);
+        return send_request(j, "PUT", "update", nullptr, body, strlen(body), on_written);
 }
 
 /* Handles the response to the GET of the PUT fallback. */
@@ -333,11 +333,11 @@ static void on_read(void *ctx, const struct kube_response *res)
 {
         struct writer_job *j = ctx;
         struct writer *w = j->w;
-        CLEANUP(json_deletep) cJSON *object = NULL;
+        CLEANUP(json_deletep) cJSON *object = nullptr;
         int r;
 
         assert(j->list == &w->in_flight);
-        j->request = NULL;
+        j->request = nullptr;
         if (kube_response_code(res) < 0) {
                 handle_response(j, res);
         } else if (w->stopped) {
@@ -373,7 +373,7 @@ static int job_send(struct writer_job *j)
 
                 return object && send_put(j, object) == 0
                         ? 0
-                        : send_request(j, "GET", "get", NULL, NULL, 0, on_read);
+                        : send_request(j, "GET", "get", nullptr, nullptr, 0, on_read);
         }
         return send_request(j, "PATCH", "patch", j->strategic ? KUBE_STRATEGIC_PATCH : KUBE_MERGE_PATCH,
                 j->body, j->body_len, on_written);
@@ -503,7 +503,7 @@ int writer_send(struct writer *w, struct writer_job **ret, const struct writer_c
 
         if (w->stopped)
                 return -ECANCELED;
-        kube_path(&path, call->group, call->version, call->ns, call->resource, call->name, NULL);
+        kube_path(&path, call->group, call->version, call->ns, call->resource, call->name, nullptr);
         j = xcalloc(1, sizeof(*j));
         *j = (struct writer_job){ .w = w,
                 .resource = call->resource,
@@ -529,7 +529,7 @@ bool writer_drop(struct writer *w, struct writer_job *job)
 {
         if (job->list != &w->ready && job->list != &w->delayed)
                 return false;
-        job_move(job, NULL);
+        job_move(job, nullptr);
         job_free(job);
         return true;
 }

@@ -73,9 +73,9 @@ struct writer_call { /* One status write. writer_send() copies the contents. */
 struct writer_conf {
         unsigned max_in_flight; /* 0 means WRITER_IN_FLIGHT. */
         unsigned timeout_ms; /* Timeout of one request; 0 means 5000. */
-        /* Returns whether a request that takes up to @for_ms may be sent now. NULL means always. */
+        /* Returns whether a request that takes up to @for_ms may be sent now. nullptr means always. */
         bool (*may_send)(void *ctx, unsigned for_ms);
-        /* Called when a job has ended and writer_has_capacity() is true. May be NULL. */
+        /* Called when a job has ended and writer_has_capacity() is true. May be nullptr. */
         void (*on_capacity)(void *ctx);
         void *ctx;
         uint64_t seed; /* Seed for the backoff jitter. */

@@ -27,7 +27,7 @@
 struct memberlist_secret {
         struct kube *k;
         char *ns, *name, *deployment;
-        char *owner_uid; /* UID of the owning Deployment; NULL for no owner. */
+        char *owner_uid; /* UID of the owning Deployment; nullptr for no owner. */
         struct permission_state permission; /* Permission to get the Deployment. */
         uv_timer_t timer;
         struct kube_request *request;
@@ -75,7 +75,7 @@ static void mark_exists(struct memberlist_secret *s)
 static bool end_request(struct memberlist_secret *s)
 {
         assert(s->request);
-        s->request = NULL;
+        s->request = nullptr;
         return closer_finish_job(&s->closer);
 }
 
@@ -150,7 +150,7 @@ static int create_secret(struct memberlist_secret *s)
         buf_adds(&body, "},\"data\":{\"secretkey\":");
         buf_add_json(&body, value);
         buf_adds(&body, "}}");
-        kube_path(&path, "", "v1", s->ns, "secrets", NULL, NULL);
+        kube_path(&path, "", "v1", s->ns, "secrets", nullptr, nullptr);
         call.body = buf_str(&body);
         call.body_len = body.len;
         if (r == 0)
@@ -163,7 +163,7 @@ static int create_secret(struct memberlist_secret *s)
 static void on_deployment(void *ctx, const struct kube_response *res)
 {
         struct memberlist_secret *s = ctx;
-        CLEANUP(json_deletep) cJSON *object = NULL;
+        CLEANUP(json_deletep) cJSON *object = nullptr;
         int code = kube_response_code(res), r;
 
         if (!end_request(s))
@@ -183,9 +183,9 @@ static void on_deployment(void *ctx, const struct kube_response *res)
                 return;
         } else {
                 free(s->owner_uid);
-                s->owner_uid = json_str_at(object, "metadata.uid", NULL)
+                s->owner_uid = json_str_at(object, "metadata.uid", nullptr)
                         ? xstrdup(json_str_at(object, "metadata.uid", ""))
-                        : NULL;
+                        : nullptr;
         }
         r = create_secret(s);
         if (r < 0)
@@ -199,15 +199,15 @@ static int get_deployment(struct memberlist_secret *s)
                 .method = "GET", .on_done = on_deployment, .verb = "get", .resource = "deployments"
         };
 
-        kube_path(&path, "apps", "v1", s->ns, "deployments", s->deployment, NULL);
+        kube_path(&path, "apps", "v1", s->ns, "deployments", s->deployment, nullptr);
         return send_call(s, &path, &call);
 }
 
 static void on_listed(void *ctx, const struct kube_response *res)
 {
         struct memberlist_secret *s = ctx;
-        CLEANUP(json_deletep) cJSON *list = NULL;
-        const cJSON *items = NULL;
+        CLEANUP(json_deletep) cJSON *list = nullptr;
+        const cJSON *items = nullptr;
         int r = kube_response_code(res);
 
         if (!end_request(s))
@@ -243,7 +243,7 @@ static void list_secret(struct memberlist_secret *s)
         };
         int r;
 
-        kube_path(&path, "", "v1", s->ns, "secrets", NULL, NULL);
+        kube_path(&path, "", "v1", s->ns, "secrets", nullptr, nullptr);
         buf_adds(&path, "?fieldSelector=metadata.name%3D");
         buf_add_url(&path, s->name);
         r = send_call(s, &path, &call);

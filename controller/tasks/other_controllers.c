@@ -36,11 +36,11 @@ enum { CHART_PODS, MANIFEST_PODS, CONFIG_MAPS, N_LISTS };
 struct other_controllers {
         struct other_controllers_conf conf;
         struct series *controllers_gauge;
-        char *logged_pod; /* "namespace/name" of the controller Pod last logged; NULL if none. */
+        char *logged_pod; /* "namespace/name" of the controller Pod last logged; nullptr if none. */
         /* Other controllers and obsolete ConfigMaps found by the current check. */
         size_t n_controllers, n_config_maps;
         bool logged_config_maps;
-        /* pod-template-hash of this controller's Pod, set during a check; NULL if unknown. */
+        /* pod-template-hash of this controller's Pod, set during a check; nullptr if unknown. */
         const char *own_template_hash;
         struct permission_state permission; /* Permission to list Pods. */
         uv_timer_t timer;
@@ -62,8 +62,8 @@ static int find_own_template_hash(void *ctx, const struct object *o)
         return 0;
 }
 
-/* Returns a description of the installation that a controller Pod belongs to. Returns NULL for Pods of this
- * release, which coordinate through their Lease. If only the image was replaced in upstream MetalLB's
+/* Returns a description of the installation that a controller Pod belongs to. Returns nullptr for Pods of
+ * this release, which coordinate through their Lease. If only the image was replaced in upstream MetalLB's
  * manifests, this release's Pods carry upstream's labels; they are then recognized by having the same
  * pod-template-hash as this Pod. */
 static const char *classify_pod(const struct other_controllers *task, const struct object *o)
@@ -74,10 +74,10 @@ static const char *classify_pod(const struct other_controllers *task, const stru
         if (is_own_pod(task, o) ||
                 (strcmp(o->ns, task->conf.ns) == 0 && task->own_template_hash && hash &&
                         strcmp(hash, task->own_template_hash) == 0))
-                return NULL;
+                return nullptr;
         if (!component || !app || strcmp(app, "metallb") != 0)
                 return "MetalLB";
-        return strcmp(o->ns, task->conf.ns) == 0 ? NULL : "another metallb-c installation";
+        return strcmp(o->ns, task->conf.ns) == 0 ? nullptr : "another metallb-c installation";
 }
 
 static void report_controller(struct other_controllers *task, const struct object *o, const char *origin)
@@ -115,19 +115,19 @@ static int check_pod(void *ctx, const struct object *o)
 static void check_pods(struct other_controllers *task)
 {
         task->n_controllers = 0;
-        task->own_template_hash = NULL;
+        task->own_template_hash = nullptr;
         for (int pass = 0; pass < 2; pass++)
                 for (size_t i = CHART_PODS; i <= MANIFEST_PODS; i++) {
                         const struct informer *inf = list_once_informer(task->list, i);
 
                         (void)informer_each(inf, pass ? check_pod : find_own_template_hash, task);
                 }
-        task->own_template_hash = NULL; /* The string belongs to the list, which is about to be closed. */
+        task->own_template_hash = nullptr; /* The string belongs to the list, which is about to be closed. */
         series_set(task->controllers_gauge, (double)task->n_controllers);
         if (task->n_controllers == 0 && task->logged_pod) {
                 log_info("the other controller is no longer running");
                 free(task->logged_pod);
-                task->logged_pod = NULL;
+                task->logged_pod = nullptr;
         }
 }
 
@@ -177,7 +177,7 @@ static void on_listed(void *ctx, bool ok UNUSED)
                 check_pods(task);
         if (maps)
                 check_config_maps(task, maps);
-        list_once_close(TAKE(task->list), NULL, NULL);
+        list_once_close(TAKE(task->list), nullptr, nullptr);
         uv_timer_start(&task->timer, on_timer, interval_ms, 0);
 }
 
@@ -185,9 +185,9 @@ static void on_timer(uv_timer_t *t)
 {
         struct other_controllers *task = container_of(t, struct other_controllers, timer);
         const struct list_once_spec targets[N_LISTS] = {
-                [CHART_PODS] = { &resource_pods, NULL, pod_decode, .query = CHART_POD_QUERY,
+                [CHART_PODS] = { &resource_pods, nullptr, pod_decode, .query = CHART_POD_QUERY,
                         .max_object = POD_SIZE_MAX },
-                [MANIFEST_PODS] = { &resource_pods, NULL, pod_decode, .query = MANIFEST_POD_QUERY,
+                [MANIFEST_PODS] = { &resource_pods, nullptr, pod_decode, .query = MANIFEST_POD_QUERY,
                         .max_object = POD_SIZE_MAX },
                 [CONFIG_MAPS] = { &resource_config_maps, task->conf.ns, .decode = config_map_decode },
         };
@@ -237,6 +237,6 @@ void other_controllers_close(struct other_controllers *task, void (*closed)(void
         if (!closer_begin(&task->closer, closed, ctx))
                 return;
         if (task->list)
-                list_once_close(TAKE(task->list), NULL, NULL);
+                list_once_close(TAKE(task->list), nullptr, nullptr);
         closer_close_last(&task->closer, &task->timer);
 }

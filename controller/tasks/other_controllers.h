@@ -21,11 +21,11 @@ struct other_controllers;
 struct other_controllers_conf { /* All pointers are borrowed and must stay valid until the task is closed. */
         struct kube *kube;
         struct events *events;
-        struct metrics *reg; /* May be NULL. */
+        struct metrics *reg; /* May be nullptr. */
         const char *ns, *pod, *uid; /* Identify this controller's Pod. uid is "" while it is unknown. */
         unsigned initial_delay_ms;
 };
 
 struct other_controllers *other_controllers_new(const struct other_controllers_conf *conf);
-/* Frees the task asynchronously, then calls @closed, which may be NULL. */
+/* Frees the task asynchronously, then calls @closed, which may be nullptr. */
 void other_controllers_close(struct other_controllers *task, void (*closed)(void *ctx), void *ctx);

@@ -43,7 +43,7 @@ static void wipe(char **text)
         if (*text)
                 OPENSSL_cleanse(*text, strlen(*text));
         free(*text);
-        *text = NULL;
+        *text = nullptr;
 }
 
 void cert_set_fini(struct cert_set *s)
@@ -56,7 +56,7 @@ void cert_set_fini(struct cert_set *s)
 
 static char *copy_text(const char *from)
 {
-        return from ? xstrdup(from) : NULL;
+        return from ? xstrdup(from) : nullptr;
 }
 
 struct cert_set cert_set_copy(const struct cert_set *from)
@@ -74,19 +74,19 @@ static int no_passphrase(char *out UNUSED, int size UNUSED, int writing UNUSED, 
         return -1; /* Without this callback, OpenSSL would prompt on the terminal. */
 }
 
-/* Parses the first certificate in @pem. Returns NULL if that fails. */
+/* Parses the first certificate in @pem. Returns nullptr if that fails. */
 static X509 *read_cert(const char *pem)
 {
-        CLEANUP(bio_freep) BIO *bio = pem && strlen(pem) < PEM_MAX ? BIO_new_mem_buf(pem, -1) : NULL;
+        CLEANUP(bio_freep) BIO *bio = pem && strlen(pem) < PEM_MAX ? BIO_new_mem_buf(pem, -1) : nullptr;
 
-        return bio ? PEM_read_bio_X509(bio, NULL, no_passphrase, NULL) : NULL;
+        return bio ? PEM_read_bio_X509(bio, nullptr, no_passphrase, nullptr) : nullptr;
 }
 
 static EVP_PKEY *read_key(const char *pem)
 {
-        CLEANUP(bio_freep) BIO *bio = pem && strlen(pem) < PEM_MAX ? BIO_new_mem_buf(pem, -1) : NULL;
+        CLEANUP(bio_freep) BIO *bio = pem && strlen(pem) < PEM_MAX ? BIO_new_mem_buf(pem, -1) : nullptr;
 
-        return bio ? PEM_read_bio_PrivateKey(bio, NULL, no_passphrase, NULL) : NULL;
+        return bio ? PEM_read_bio_PrivateKey(bio, nullptr, no_passphrase, nullptr) : nullptr;
 }
 
 /* Returns the certificate's expiry as Unix time, or 0 if the time cannot be parsed. */
@@ -150,7 +150,7 @@ static void validate_ca(
 
 static bool is_valid_for_host(X509 *leaf, const char *dns)
 {
-        return X509_check_host(leaf, dns, strlen(dns), X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, NULL) == 1 &&
+        return X509_check_host(leaf, dns, strlen(dns), X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, nullptr) == 1 &&
                 X509_check_purpose(leaf, X509_PURPOSE_SSL_SERVER, 0) == 1;
 }
 
@@ -161,7 +161,7 @@ static bool is_trusted_by_bundle(X509 *leaf, const char *pem, int64_t now_s)
         bool found = false;
 
         for (int i = 0; bio && !found && i < CAS_MAX; i++) {
-                CLEANUP(x509_freep) X509 *ca = PEM_read_bio_X509(bio, NULL, no_passphrase, NULL);
+                CLEANUP(x509_freep) X509 *ca = PEM_read_bio_X509(bio, nullptr, no_passphrase, nullptr);
 
                 if (!ca)
                         break;
@@ -252,8 +252,8 @@ static bool add_extension(X509 *x, X509 *issuer, int nid, const char *value)
         X509_EXTENSION *ext;
         bool ok;
 
-        X509V3_set_ctx(&ctx, issuer, x, NULL, NULL, 0);
-        ext = X509V3_EXT_conf_nid(NULL, &ctx, nid, value);
+        X509V3_set_ctx(&ctx, issuer, x, nullptr, nullptr, 0);
+        ext = X509V3_EXT_conf_nid(nullptr, &ctx, nid, value);
         ok = ext && X509_add_ext(x, ext, -1) == 1;
         X509_EXTENSION_free(ext);
         return ok;
@@ -327,31 +327,33 @@ static char *bio_text(BIO *bio)
         char *p;
         long n = BIO_get_mem_data(bio, &p);
 
-        return n > 0 ? xstrndup(p, (size_t)n) : NULL;
+        return n > 0 ? xstrndup(p, (size_t)n) : nullptr;
 }
 
 static char *cert_to_pem(X509 *x)
 {
         CLEANUP(bio_freep) BIO *bio = BIO_new(BIO_s_mem());
 
-        return bio && PEM_write_bio_X509(bio, x) == 1 ? bio_text(bio) : NULL;
+        return bio && PEM_write_bio_X509(bio, x) == 1 ? bio_text(bio) : nullptr;
 }
 
 static char *key_to_pem(EVP_PKEY *key)
 {
         CLEANUP(bio_freep) BIO *bio = BIO_new(BIO_s_secmem());
 
-        return bio && PEM_write_bio_PrivateKey_traditional(bio, key, NULL, NULL, 0, NULL, NULL) == 1
+        return bio &&
+                        PEM_write_bio_PrivateKey_traditional(
+                                bio, key, nullptr, nullptr, 0, nullptr, nullptr) == 1
                 ? bio_text(bio)
-                : NULL;
+                : nullptr;
 }
 
-/* Returns the PEM of the new CA, followed by the previous CA if that is still valid. Returns NULL if OpenSSL
- * fails. */
+/* Returns the PEM of the new CA, followed by the previous CA if that is still valid. Returns nullptr if
+ * OpenSSL fails. */
 static char *build_ca_bundle(X509 *ca, const struct cert_set *old, int64_t now_s)
 {
-        CLEANUP(x509_freep) X509 *previous = old ? read_cert(old->ca_crt) : NULL;
-        CLEANUP(freep) char *first = cert_to_pem(ca), *second = NULL;
+        CLEANUP(x509_freep) X509 *previous = old ? read_cert(old->ca_crt) : nullptr;
+        CLEANUP(freep) char *first = cert_to_pem(ca), *second = nullptr;
         char *both;
         size_t n;
 
@@ -360,7 +362,7 @@ static char *build_ca_bundle(X509 *ca, const struct cert_set *old, int64_t now_s
                 return TAKE(first);
         second = cert_to_pem(previous);
         if (!first || !second)
-                return NULL;
+                return nullptr;
         n = strlen(first) + strlen(second) + 1;
         both = xmalloc(n);
         (void)snprintf(both, n, "%s%s", first, second);
@@ -420,8 +422,8 @@ int cert_generate(struct cert_set *ret, const struct cert_set *old, enum cert_re
         const struct cert_params *params, uint64_t serial)
 {
         CLEANUP(cert_set_fini) struct cert_set s = CERT_SET_INIT;
-        CLEANUP(x509_freep) X509 *ca = NULL;
-        CLEANUP(pkey_freep) EVP_PKEY *ca_key = NULL;
+        CLEANUP(x509_freep) X509 *ca = nullptr;
+        CLEANUP(pkey_freep) EVP_PKEY *ca_key = nullptr;
         int r;
 
         if (!is_dns_name(params->dns))

@@ -12,7 +12,7 @@
 #include "common/base/base.h"
 #include "common/base/err.h"
 
-struct cert_set { /* Owned PEM strings; NULL if absent. */
+struct cert_set { /* Owned PEM strings; nullptr if absent. */
         char *ca_crt; /* The current CA, followed by the previous CA if that is still valid. */
         char *ca_key;
         char *tls_crt, *tls_key;

@@ -16,12 +16,12 @@
 
 static const char *decode_base64_field(struct arena *a, const cJSON *data, const char *key)
 {
-        CLEANUP(freep) char *text = NULL;
+        CLEANUP(freep) char *text = nullptr;
         const char *encoded = "";
         const bool is_valid = json_str(data, key, &encoded) == 0 && base64_decode_text(&text, encoded) == 0 &&
                 text[0] != '\0' && strlen(text) <= PEM_MAX;
 
-        return is_valid ? arena_dup(a, text) : NULL;
+        return is_valid ? arena_dup(a, text) : nullptr;
 }
 
 static void add_base64(struct buf *b, const char *text)
@@ -99,7 +99,7 @@ void cert_objects_secret_body(
 static void fill_webhook_config(struct object *o, const cJSON *json)
 {
         struct cert_objects_bundles *b = (struct cert_objects_bundles *)o;
-        const cJSON *list = NULL, *item;
+        const cJSON *list = nullptr, *item;
 
         if (json_arr(json, "webhooks", &list) < 0)
                 return;
@@ -163,7 +163,7 @@ const char *cert_objects_foreign_namespace(const struct object *o, const char *n
         for (size_t i = 0; i < b->n; i++)
                 if (b->v[i].ns[0] != '\0' && strcmp(b->v[i].ns, ns) != 0)
                         return b->v[i].ns;
-        return NULL;
+        return nullptr;
 }
 
 const char *cert_objects_service_name(const struct object *o, const char *ns)
@@ -173,7 +173,7 @@ const char *cert_objects_service_name(const struct object *o, const char *ns)
         for (size_t i = 0; b && i < b->n; i++)
                 if (b->v[i].service[0] != '\0' && strcmp(b->v[i].ns, ns) == 0)
                         return b->v[i].service;
-        return NULL;
+        return nullptr;
 }
 
 static void add_resource_version(struct buf *out, const struct object *o)

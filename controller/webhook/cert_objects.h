@@ -12,12 +12,12 @@
 
 struct cert_objects_secret { /* A core/v1 Secret. */
         struct object meta;
-        /* Decoded from base64; NULL if absent, empty, not valid base64 or longer than 64 KiB. */
+        /* Decoded from base64; nullptr if absent, empty, not valid base64 or longer than 64 KiB. */
         const char *ca_crt, *ca_key, *tls_crt, *tls_key;
 };
 int cert_objects_secret_decode(struct object **ret, const cJSON *json) MUST_CHECK;
-/* Returns the certificates of the Secret @o, which may be NULL. The strings are borrowed from @o, so do not
- * call cert_set_fini() on the result. */
+/* Returns the certificates of the Secret @o, which may be nullptr. The strings are borrowed from @o, so do
+ * not call cert_set_fini() on the result. */
 struct cert_set cert_objects_secret_certs(const struct object *o);
 
 /* The clientConfig of one webhook, which holds the CA bundle that the API server trusts. */
@@ -38,15 +38,15 @@ int cert_objects_crd_decode(struct object **ret, const cJSON *json) MUST_CHECK;
 bool cert_objects_bundles_match(const struct object *o, const char *ca_crt);
 
 /* If a webhook in @o calls a Service outside @ns, returns that Service's namespace; the object then belongs
- * to another installation. Otherwise returns NULL. */
+ * to another installation. Otherwise returns nullptr. */
 const char *cert_objects_foreign_namespace(const struct object *o, const char *ns);
 
-/* Returns the name of a Service in @ns that a webhook in @o calls, or NULL if there is none. @o may be
- * NULL. */
+/* Returns the name of a Service in @ns that a webhook in @o calls, or nullptr if there is none. @o may be
+ * nullptr. */
 const char *cert_objects_service_name(const struct object *o, const char *ns);
 
 /* Appends the request body that stores @s in the Secret: a merge patch, or the whole object if @rv is
- * NULL. */
+ * nullptr. */
 void cert_objects_secret_body(
         struct buf *out, const char *ns, const char *name, const char *rv, const struct cert_set *s);
 /* Appends a strategic merge patch that sets every CA bundle of the ValidatingWebhookConfiguration. */

@@ -75,7 +75,7 @@ struct cert_rotator {
         uint64_t not_before_ms; /* After a failure: the earliest time for the next write or generation. */
         struct rng rng;
         struct log_limit log_limit;
-        char *served; /* The certificate (PEM) last passed to on_cert(); NULL if none. */
+        char *served; /* The certificate (PEM) last passed to on_cert(); nullptr if none. */
         int64_t served_not_after_s;
         const char *not_ready_reason;
         /* The CA bundle that the webhook configuration and the CRD, as far as this installation can write
@@ -114,7 +114,7 @@ static const struct object *cached_object(const struct cert_rotator *rotator, en
         const struct informer *inf = rotator->resources[target].inf;
 
         if (!inf)
-                return NULL;
+                return nullptr;
         return informer_get(inf, target == SECRET ? rotator->ns : "", name_of(rotator, target));
 }
 
@@ -190,7 +190,7 @@ static void on_written(void *ctx, const struct kube_response *res)
         struct cert_resource *resource = &rotator->resources[rotator->writing];
         int code = kube_response_code(res);
 
-        rotator->request = NULL;
+        rotator->request = nullptr;
         if (!closer_finish_job(&rotator->closer))
                 return;
         resource->written_ms = now(rotator);
@@ -229,8 +229,8 @@ static int send_body(struct cert_rotator *rotator, enum cert_target target, cons
         int r;
 
         assert(!rotator->request);
-        kube_resource_path(&path, targets[target].type, target == SECRET ? rotator->ns : NULL,
-                type ? name_of(rotator, target) : NULL, NULL);
+        kube_resource_path(&path, targets[target].type, target == SECRET ? rotator->ns : nullptr,
+                type ? name_of(rotator, target) : nullptr, nullptr);
         buf_adds(&path, "?fieldManager=" FIELD_MANAGER);
         call.path = buf_str(&path);
         rotator->writing = target;
@@ -253,8 +253,8 @@ static void write_secret(struct cert_rotator *rotator, const struct cert_set *se
         const struct object *o = cached_object(rotator, SECRET);
         int r;
 
-        cert_objects_secret_body(&body, rotator->ns, rotator->secret, o ? o->resource_version : NULL, set);
-        r = send_body(rotator, SECRET, o ? "PATCH" : "POST", o ? KUBE_MERGE_PATCH : NULL, &body);
+        cert_objects_secret_body(&body, rotator->ns, rotator->secret, o ? o->resource_version : nullptr, set);
+        r = send_body(rotator, SECRET, o ? "PATCH" : "POST", o ? KUBE_MERGE_PATCH : nullptr, &body);
         if (r < 0)
                 retry_after_failure(rotator, "write secret", err_name(r));
 }
@@ -303,7 +303,7 @@ static void on_generated(uv_work_t *w, int status)
         struct cert_rotator *rotator = j->rotator;
 
         assert(rotator->job == j);
-        rotator->job = NULL;
+        rotator->job = nullptr;
         if (!closer_finish_job(&rotator->closer)) {
                 job_free(j);
                 return;
@@ -331,7 +331,7 @@ static int start_job(struct cert_rotator *rotator, const struct cert_set *set, e
         j->params = *params;
         (void)snprintf(j->rv, sizeof(j->rv), "%s", rv_of(cached_object(rotator, SECRET)));
         j->old = cert_set_copy(set);
-        r = uv_random(NULL, NULL, &j->serial, sizeof(j->serial), 0, NULL);
+        r = uv_random(nullptr, nullptr, &j->serial, sizeof(j->serial), 0, nullptr);
         if (r == 0)
                 r = uv_queue_work(kube_loop(rotator->conf.kube), &j->work, generate_on_worker, on_generated);
         if (r < 0) {
@@ -373,7 +373,7 @@ static bool is_foreign_object(struct cert_resource *resource, const struct objec
                         "the webhooks belong to another installation and are left unchanged: delete only the "
                         "Deployment and DaemonSet of one installation, then apply the other again",
                         F_STR("name", name_of(resource->rotator, resource->target)), F_STR("namespace", ns));
-        resource->is_foreign = ns != NULL;
+        resource->is_foreign = ns != nullptr;
         return resource->is_foreign;
 }
 
@@ -439,7 +439,7 @@ static void deliver_cert(struct cert_rotator *rotator, const struct cert_set *se
 static void reconcile(struct cert_rotator *rotator)
 {
         struct cert_params params = {
-                .dns = rotator->dns, .now_s = (int64_t)time(NULL), .lifetime_s = rotator->conf.lifetime_s
+                .dns = rotator->dns, .now_s = (int64_t)time(nullptr), .lifetime_s = rotator->conf.lifetime_s
         };
         const char *service = cert_objects_service_name(cached_object(rotator, WEBHOOK_CONFIG), rotator->ns);
         /* Borrowed from the cached Secret. */
@@ -534,7 +534,7 @@ static int open_informer(struct cert_resource *resource)
 {
         struct cert_rotator *rotator = resource->rotator;
         const struct informer_conf conf = { .type = targets[resource->target].type,
-                .ns = resource->target == SECRET ? rotator->ns : NULL,
+                .ns = resource->target == SECRET ? rotator->ns : nullptr,
                 .query = INFORMER_BY_NAME,
                 .query_value = name_of(rotator, resource->target),
                 .decode = targets[resource->target].decode,
@@ -612,7 +612,7 @@ int cert_rotator_new(struct cert_rotator **ret, const struct cert_rotator_conf *
         for (size_t i = 0; i < N_TARGETS && r == 0; i++)
                 r = open_informer(&rotator->resources[i]);
         if (r < 0) {
-                cert_rotator_close(rotator, NULL, NULL); /* Frees the object asynchronously. */
+                cert_rotator_close(rotator, nullptr, nullptr); /* Frees the object asynchronously. */
                 return r;
         }
         *ret = rotator;
@@ -621,7 +621,7 @@ int cert_rotator_new(struct cert_rotator **ret, const struct cert_rotator_conf *
 
 bool cert_rotator_is_ready(const struct cert_rotator *rotator, struct buf *reason)
 {
-        if (rotator->served && (int64_t)time(NULL) < rotator->served_not_after_s)
+        if (rotator->served && (int64_t)time(nullptr) < rotator->served_not_after_s)
                 return true;
         buf_addf(reason, "webhook certificate: %s", rotator->not_ready_reason);
         return false;

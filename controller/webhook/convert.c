@@ -24,14 +24,14 @@ static cJSON *member(cJSON *obj, const char *key)
         return cJSON_GetObjectItemCaseSensitive(obj, key);
 }
 
-/* Returns the JSON object stored under @key, and creates it if it is missing or null. Returns NULL if the
+/* Returns the JSON object stored under @key, and creates it if it is missing or null. Returns nullptr if the
  * member has another type. */
 static cJSON *ensure_object_member(cJSON *obj, const char *key)
 {
         cJSON *m = member(obj, key);
 
         if (m && !cJSON_IsNull(m))
-                return cJSON_IsObject(m) ? m : NULL;
+                return cJSON_IsObject(m) ? m : nullptr;
         cJSON_DeleteItemFromObjectCaseSensitive(obj, key);
         return cJSON_AddObjectToObject(obj, key);
 }
@@ -41,7 +41,7 @@ static cJSON *ensure_object_member(cJSON *obj, const char *key)
 static bool save_to_annotation(cJSON *object, const cJSON *extra)
 {
         cJSON *meta = ensure_object_member(object, "metadata");
-        cJSON *annotations = meta ? ensure_object_member(meta, "annotations") : NULL;
+        cJSON *annotations = meta ? ensure_object_member(meta, "annotations") : nullptr;
         char *text;
 
         if (!annotations)
@@ -74,7 +74,7 @@ static bool to_v1beta1(cJSON *object)
  * because any user may have edited the annotation. */
 static bool restore_from_annotation(cJSON *object, const char *text)
 {
-        CLEANUP(json_deletep) cJSON *extra = NULL;
+        CLEANUP(json_deletep) cJSON *extra = nullptr;
         cJSON *spec = ensure_object_member(object, "spec");
         const size_t len = strlen(text);
         int r = json_count_values(text, len) <= SAVED_VALUES_MAX ? json_parse(&extra, text, len)
@@ -97,7 +97,7 @@ static bool to_v1beta2(cJSON *object)
 {
         cJSON *spec = member(object, "spec"), *meta = member(object, "metadata");
         cJSON *annotations = member(meta, "annotations");
-        const char *text = NULL;
+        const char *text = nullptr;
         int64_t port = 1;
 
         /* In v1beta1, port 0 selects the default port. In v1beta2, the field is omitted instead. */
@@ -204,8 +204,8 @@ static void write_objects(struct buf *out, const cJSON *objects)
 
 int convert_review(struct buf *out, const char *body, size_t len, struct err *e)
 {
-        CLEANUP(json_deletep) cJSON *review = NULL;
-        const cJSON *request = NULL, *list = NULL;
+        CLEANUP(json_deletep) cJSON *review = nullptr;
+        const cJSON *request = nullptr, *list = nullptr;
         struct err failure = { 0 };
         const char *version, *uid;
         int r;

@@ -36,9 +36,9 @@ struct webhook_review {
         const char *op_text;
         enum webhook_operation op;
         bool subresource, dry_run;
-        /* request.object and request.oldObject; NULL if absent or not a JSON object. */
+        /* request.object and request.oldObject; nullptr if absent or not a JSON object. */
         const cJSON *json, *old_json;
-        /* The decoded objects; NULL if absent. */
+        /* The decoded objects; nullptr if absent. */
         struct object *object, *old;
         bool spec_unchanged; /* The request is an UPDATE that does not change the spec. */
         bool responded;
@@ -71,8 +71,8 @@ bool webhook_is_about_pool(const struct webhook_review *review);
 const struct object **webhook_sort_by_name(const struct webhook_object_list *list);
 
 /* ---- pool_impact.c ---- */
-/* Adds warnings that name the Services that would lose an address, or could reclaim one, if the pool @old were replaced by
- * @updated. @old is NULL for a new pool, and @updated for a deletion. */
+/* Adds warnings that name the Services that would lose an address, or could reclaim one, if the pool @old
+ * were replaced by @updated. @old is nullptr for a new pool, and @updated for a deletion. */
 void webhook_warn_pool_impact(struct webhook_review *review, const struct webhook_snapshot *snapshot,
         const struct pool *old, const struct pool *updated);
 /* Returns how many Services would lose an address in that change, and appends the first few to @names. */

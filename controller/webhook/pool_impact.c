@@ -149,9 +149,9 @@ static const struct kv_list *namespace_labels(const struct pool_impact *impact, 
 {
         size_t n = impact->snapshot->lists[WEBHOOK_NAMESPACES].n;
         const struct object **o =
-                n ? bsearch(ns, impact->namespaces, n, sizeof(*o), compare_name_to_object) : NULL;
+                n ? bsearch(ns, impact->namespaces, n, sizeof(*o), compare_name_to_object) : nullptr;
 
-        return o ? &(*o)->labels : NULL;
+        return o ? &(*o)->labels : nullptr;
 }
 
 /* True if the Service requests the updated pool and no specific address. It then leaves an address that another pool
@@ -192,7 +192,7 @@ static bool would_lose_address(const struct pool_impact *impact, const struct re
                 if (is_from_old_pool)
                         ips[n++] = q->current[i];
         }
-        return count_kept(impact, q, ips, n) < ipam_claim(impact->before, q, ips, n, 0, NULL);
+        return count_kept(impact, q, ips, n) < ipam_claim(impact->before, q, ips, n, 0, nullptr);
 }
 
 /* Returns the time of the last loss that the change reverts, or 0. A Service that lacks the family gets its former IP by itself. */
@@ -211,7 +211,8 @@ static int64_t find_reverted_loss(const struct pool_impact *impact, const struct
         return 0;
 }
 
-/* Returns the Services of the warning with the command for @lost_s, or NULL if there are too many such warnings. */
+/* Returns the Services of the warning with the command for @lost_s, or nullptr if there are too many such
+ * warnings. */
 static struct affected_services *hint_for(struct pool_impact *impact, enum pool_effect effect, int64_t lost_s)
 {
         for (struct pool_warning *w = impact->warnings + 1; w <= impact->warnings + HINTS_MAX; w++) {
@@ -317,7 +318,7 @@ static void find_effects(struct pool_impact *impact, const struct webhook_snapsh
                 return;
         impact->namespaces = webhook_sort_by_name(&snapshot->lists[WEBHOOK_NAMESPACES]);
         impact->before =
-                old ? build_allocator(snapshot, NULL, old) : build_allocator(snapshot, updated, NULL);
+                old ? build_allocator(snapshot, nullptr, old) : build_allocator(snapshot, updated, nullptr);
         impact->after = build_allocator(snapshot, old, updated);
         for (size_t i = 0; i < impact->n_services; i++)
                 find_effect(impact, impact->services[i]);

@@ -98,7 +98,7 @@ const char *webhook_review_name(const struct webhook_review *review)
 
 const char *webhook_review_denial(const struct webhook_review *review)
 {
-        return review->code ? review->denial : NULL;
+        return review->code ? review->denial : nullptr;
 }
 
 bool webhook_is_about_pool(const struct webhook_review *review)

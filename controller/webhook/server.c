@@ -54,7 +54,7 @@ struct webhook_request {
         struct webhook_server *w;
         struct http_server_request *http;
         struct webhook_review *review;
-        struct list_once *list; /* The one-shot list in progress; NULL if none. */
+        struct list_once *list; /* The one-shot list in progress; nullptr if none. */
         enum webhook_kind listed_kinds[LIST_ONCE_MAX];
         size_t n_listed;
         uint64_t started_ns;
@@ -72,9 +72,9 @@ struct webhook_server {
         uv_timer_t timer; /* Fires for the next attempt to listen and for requests that wait for the cache. */
         struct http_server *http;
         struct cert_rotator *rotator;
-        struct informer *informers[WEBHOOK_N_KINDS]; /* NULL for a kind that the server does not watch. */
+        struct informer *informers[WEBHOOK_N_KINDS]; /* nullptr for a kind that the server does not watch. */
         bool use_files; /* The certificate is read from cert_dir, until the rotator delivers one. */
-        char *crt, *key; /* PEM from the rotator; NULL until it delivers a certificate. */
+        char *crt, *key; /* PEM from the rotator; nullptr until it delivers a certificate. */
         char crt_file[256], key_file[256];
         uint64_t listen_ms; /* When to try to listen; UINT64_MAX if not scheduled. */
         struct webhook_request_list waiting_for_cache, waiting_for_list;
@@ -122,9 +122,9 @@ static const struct informer *synced_informer(const struct webhook_server *w, en
         const struct informer *own = w->informers[kind];
 
         if (own)
-                return informer_is_synced(own) ? own : NULL;
+                return informer_is_synced(own) ? own : nullptr;
         return w->conf.shared_informer && !w->closer.closing ? w->conf.shared_informer(w->conf.ctx, kind)
-                                                             : NULL;
+                                                             : nullptr;
 }
 
 static const struct informer *informer_for_request(const struct webhook_request *req, enum webhook_kind kind)
@@ -140,7 +140,7 @@ static const struct informer *informer_for_request(const struct webhook_request 
 static void request_free(struct webhook_request *req)
 {
         if (req->list)
-                list_once_close(TAKE(req->list), NULL, NULL);
+                list_once_close(TAKE(req->list), nullptr, nullptr);
         webhook_review_free(req->review);
         free(req);
 }
@@ -169,7 +169,7 @@ static void reply_error(struct webhook_server *w, struct http_server_request *r,
         int status = http_status_of(code);
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
 
-        if (log_limit_ok(&w->log_limit, uv_now(w->loop), LOG_INTERVAL_MS, NULL))
+        if (log_limit_ok(&w->log_limit, uv_now(w->loop), LOG_INTERVAL_MS, nullptr))
                 log_warn("cannot process a webhook request", F_STR("webhook", path), F_STR("error", message));
         buf_addf(&text, "%s\n", message);
         observe_request(w, path, status, started_ns);
@@ -205,20 +205,20 @@ static void log_result(const struct webhook_review *review)
 /* Validates the request, sends the response and frees @req, which must not be in a waiting list. */
 static void respond(struct webhook_request *req)
 {
-        const struct object **owned[WEBHOOK_N_KINDS] = { NULL };
+        const struct object **owned[WEBHOOK_N_KINDS] = { nullptr };
         struct webhook_server *w = req->w;
         struct webhook_snapshot snapshot = { .ns = w->conf.ns,
                 .lb_class = w->conf.lb_class,
                 .speakers_disabled = w->conf.speakers_disabled,
                 .bgp_disabled = w->conf.bgp_disabled,
-                .now_s = (int64_t)time(NULL) };
+                .now_s = (int64_t)time(nullptr) };
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         unsigned wanted =
                 webhook_review_required_kinds(req->review) | WEBHOOK_OPTIONAL_KINDS | WEBHOOK_CACHED_KINDS;
 
         for (unsigned k = 0; k < WEBHOOK_N_KINDS; k++) {
                 const struct informer *inf =
-                        wanted & WEBHOOK_BIT(k) ? informer_for_request(req, (enum webhook_kind)k) : NULL;
+                        wanted & WEBHOOK_BIT(k) ? informer_for_request(req, (enum webhook_kind)k) : nullptr;
 
                 if (!inf)
                         continue;
@@ -228,7 +228,7 @@ static void respond(struct webhook_request *req)
         webhook_review_respond(req->review, &snapshot, &out);
         for (size_t k = 0; k < WEBHOOK_N_KINDS; k++)
                 free(owned[k]);
-        http_server_set_user_data(req->http, NULL);
+        http_server_set_user_data(req->http, nullptr);
         log_result(req->review);
         if (webhook_review_changes_pools(req->review))
                 expect_pool_change(w, webhook_review_name(req->review));
@@ -298,7 +298,7 @@ static bool start_list(struct webhook_request *req)
                 if (!may_list(w, (enum webhook_kind)k))
                         continue;
                 targets[n] = (struct list_once_spec){ .type = kinds[k].type,
-                        .ns = kinds[k].own_namespace ? w->conf.ns : NULL,
+                        .ns = kinds[k].own_namespace ? w->conf.ns : nullptr,
                         .decode = kinds[k].decode };
                 req->listed_kinds[n++] = (enum webhook_kind)k;
         }
@@ -379,7 +379,7 @@ static void on_request(void *ctx, struct http_server_request *r)
 {
         struct webhook_server *w = ctx;
         uint64_t started_ns = uv_hrtime();
-        struct webhook_request *req = NULL;
+        struct webhook_request *req = nullptr;
         struct err e = { 0 };
         size_t len;
         const char *body = http_server_body(r, &len);
@@ -470,7 +470,7 @@ static void start_listening(struct webhook_server *w)
                 log_info("serving webhooks", F_UINT("port", http_server_port(w->http)));
                 return;
         }
-        if (log_limit_ok(&w->log_limit, uv_now(w->loop), LOG_INTERVAL_MS, NULL))
+        if (log_limit_ok(&w->log_limit, uv_now(w->loop), LOG_INTERVAL_MS, nullptr))
                 log_error("cannot serve webhooks, retrying", F_STR("error", e.text));
         w->listen_ms = uv_now(w->loop) + LISTEN_RETRY_MS;
         arm_timer(w, w->listen_ms);
@@ -481,7 +481,7 @@ static void wipe(char **text)
         if (*text)
                 OPENSSL_cleanse(*text, strlen(*text));
         free(*text);
-        *text = NULL;
+        *text = nullptr;
 }
 
 static void on_cert(void *ctx, const char *crt, const char *key)
@@ -555,7 +555,7 @@ static int open_informer(struct webhook_server *w, enum webhook_kind kind)
         const struct informer_conf conf = { .type = kinds[kind].type,
                 .ns = w->conf.ns,
                 .decode = kinds[kind].decode,
-                .on_change = kind == WEBHOOK_POOLS ? on_pool_change : NULL,
+                .on_change = kind == WEBHOOK_POOLS ? on_pool_change : nullptr,
                 .retry_cap_ms = ESSENTIAL_KINDS & WEBHOOK_BIT(kind) ? 0 : OPTIONAL_RETRY_MS,
                 .ctx = w };
 
@@ -654,7 +654,7 @@ int webhook_server_new(struct webhook_server **ret, const struct webhook_server_
         if (r == 0 && conf->rotate)
                 r = start_rotator(w);
         if (r < 0) {
-                webhook_server_close(w, NULL, NULL); /* Frees the object asynchronously. */
+                webhook_server_close(w, nullptr, nullptr); /* Frees the object asynchronously. */
                 return r;
         }
         arm_timer(w, w->listen_ms);

@@ -32,8 +32,8 @@ struct webhook_server_conf {
         const char *secret; /* Name of the Secret that stores the certificates; used with @rotate. */
         const char *dns; /* DNS name for the certificate. */
         int64_t cert_lifetime_s;
-        /* Returns a synced informer for @kind, or NULL if there is none. Called for each request. The
-         * callback itself may be NULL. */
+        /* Returns a synced informer for @kind, or nullptr if there is none. Called for each request. The
+         * callback itself may be nullptr. */
         const struct informer *(*shared_informer)(void *ctx, enum webhook_kind kind);
         void *ctx;
 };

@@ -55,7 +55,7 @@ static enum webhook_operation parse_operation(const char *text)
 
 static int parse_review(struct webhook_review *review, struct err *e)
 {
-        const cJSON *request = NULL, *object = NULL;
+        const cJSON *request = nullptr, *object = nullptr;
 
         if (strcmp(json_str_at(review->root, "kind", ""), "AdmissionReview") != 0 ||
                 strcmp(json_str_at(review->root, "apiVersion", ""), REVIEW_VERSION) != 0)
@@ -73,7 +73,7 @@ static int parse_review(struct webhook_review *review, struct err *e)
         (void)json_bool(request, "dryRun", &review->dry_run);
         if (json_obj(request, "object", &object) == 0)
                 review->json = object;
-        object = NULL;
+        object = nullptr;
         if (json_obj(request, "oldObject", &object) == 0)
                 review->old_json = object;
         if (*review->name == '\0')
@@ -102,7 +102,7 @@ static int decode(struct object **ret, const struct webhook_review *review, cons
  * writes members in a fixed order, so equal trees give equal text. */
 static bool json_text_equal(const cJSON *a, const cJSON *b)
 {
-        char *x = a ? cJSON_PrintUnformatted(a) : NULL, *y = b ? cJSON_PrintUnformatted(b) : NULL;
+        char *x = a ? cJSON_PrintUnformatted(a) : nullptr, *y = b ? cJSON_PrintUnformatted(b) : nullptr;
         bool same = x && y ? strcmp(x, y) == 0 : !a && !b;
 
         cJSON_free(x);
@@ -154,12 +154,12 @@ int webhook_review_new(
 struct webhook_review *webhook_review_free(struct webhook_review *review)
 {
         if (!review)
-                return NULL;
+                return nullptr;
         object_free(review->object);
         object_free(review->old);
         cJSON_Delete(review->root);
         free(review);
-        return NULL;
+        return nullptr;
 }
 
 /* ---- responding ---- */

@@ -100,7 +100,7 @@ const char *webhook_review_path(const struct webhook_review *review);
 const char *webhook_review_kind(const struct webhook_review *review); /* For example "IPAddressPool". */
 const char *webhook_review_operation(const struct webhook_review *review); /* For example "CREATE". */
 const char *webhook_review_name(const struct webhook_review *review); /* The object's name; "" if unknown. */
-/* Returns the denial message, or NULL if the request was allowed. Call after webhook_review_respond(). */
+/* Returns the denial message, or nullptr if the request was allowed. Call after webhook_review_respond(). */
 const char *webhook_review_denial(const struct webhook_review *review);
 /* True if the review allowed creating or deleting a pool, or changing its spec, so the change will be stored unless a
  * later admission step rejects it. Subsequent reviews should wait until the cache contains the change. */

@@ -26,9 +26,9 @@ static struct bgpconf *resolve(const struct webhook_snapshot *snapshot, const st
         struct bgpconf *conf;
 
         for (size_t i = 0; i < pools->n; i++)
-                inventory_update_pool(inventory, NULL, pools->v[i], 0);
+                inventory_update_pool(inventory, nullptr, pools->v[i], 0);
         for (size_t i = 0; i < nodes->n; i++)
-                inventory_update_node(inventory, NULL, nodes->v[i], 0);
+                inventory_update_node(inventory, nullptr, nodes->v[i], 0);
         inventory_build(inventory);
         for (enum bgpconf_kind kind = 0; kind < BGPCONF_N_KINDS; kind++) {
                 const struct webhook_object_list *list = &snapshot->lists[snapshot_kinds[kind]];
@@ -75,11 +75,11 @@ static void warn_about_invalidated_advs(
 
 void webhook_warn_bgp_impact(struct webhook_review *review, const struct webhook_snapshot *snapshot)
 {
-        CLEANUP(bgpconf_unrefp) struct bgpconf *before = NULL, *after = NULL;
+        CLEANUP(bgpconf_unrefp) struct bgpconf *before = nullptr, *after = nullptr;
 
         if (snapshot->lists[WEBHOOK_BGP_ADVS].n == 0)
                 return;
-        before = resolve(snapshot, NULL);
+        before = resolve(snapshot, nullptr);
         after = resolve_with(snapshot, before, WEBHOOK_POOLS, review->object);
         warn_about_invalidated_advs(review, before, after);
 }
@@ -106,7 +106,7 @@ static void report(struct webhook_review *review, const struct bgpconf_entry *en
 static void validate(
         struct webhook_review *review, const struct webhook_snapshot *snapshot, enum bgpconf_kind kind)
 {
-        CLEANUP(bgpconf_unrefp) struct bgpconf *before = NULL, *after = NULL;
+        CLEANUP(bgpconf_unrefp) struct bgpconf *before = nullptr, *after = nullptr;
 
         if (review->op == WEBHOOK_OP_DELETE)
                 return;
@@ -114,7 +114,7 @@ static void validate(
                 webhook_warn(review,
                         "BGP is turned off, so %s objects are ignored. Set the Helm value speaker.bgp.enabled=true",
                         webhook_review_kind(review));
-        before = resolve(snapshot, NULL);
+        before = resolve(snapshot, nullptr);
         after = resolve_with(snapshot, before, snapshot_kinds[kind], review->object);
         report(review, bgpconf_find(after, kind, review->object->name));
         if (!review->code)

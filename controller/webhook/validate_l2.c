@@ -75,7 +75,7 @@ static bool needs_node_subnet(const struct pool *p, const struct webhook_snapsho
 static void warn_if_not_advertised(
         struct webhook_review *review, const struct pool *p, const struct webhook_snapshot *snapshot)
 {
-        CLEANUP(freep) const struct object **l2advs = NULL, **bgpadvs = NULL;
+        CLEANUP(freep) const struct object **l2advs = nullptr, **bgpadvs = nullptr;
         struct diagnose_l2adv_result result;
 
         if (!snapshot->lists[WEBHOOK_L2ADVS].known)
@@ -98,21 +98,21 @@ static void collect_subnets(struct pool_lint_subnets *subnets, const struct webh
 {
         for (size_t i = 0; states->known && i < states->n; i++) {
                 const char *text = kv_get(&states->v[i]->annotations, NODEREPORT_ANNOTATION);
-                CLEANUP(arena_freep) struct arena *a = NULL;
+                CLEANUP(arena_freep) struct arena *a = nullptr;
                 struct nodereport report;
 
                 if (!announced_state_node_name(states->v[i]))
                         continue;
                 a = arena_new(1024);
                 pool_lint_subnets_add(
-                        subnets, text && nodereport_decode(&report, a, text) == 0 ? &report : NULL);
+                        subnets, text && nodereport_decode(&report, a, text) == 0 ? &report : nullptr);
         }
 }
 
 static void warn_about_entries(
         struct webhook_review *review, const struct pool *p, const struct webhook_snapshot *snapshot)
 {
-        CLEANUP(pool_lint_subnets_fini) struct pool_lint_subnets subnets = { .v = NULL };
+        CLEANUP(pool_lint_subnets_fini) struct pool_lint_subnets subnets = { .v = nullptr };
         char text[POOL_LINT_TEXT_MAX];
         size_t n = 0;
 
@@ -143,8 +143,8 @@ unsigned webhook_pool_required_kinds(const struct webhook_review *review)
 {
         unsigned required =
                 WEBHOOK_BIT(WEBHOOK_POOLS) | WEBHOOK_BIT(WEBHOOK_L2ADVS) | WEBHOOK_BIT(WEBHOOK_CONFSTATES);
-        const struct pool *updated = review->object ? pool_of(review->object) : NULL,
-                          *old = review->old ? pool_of(review->old) : NULL;
+        const struct pool *updated = review->object ? pool_of(review->object) : nullptr,
+                          *old = review->old ? pool_of(review->old) : nullptr;
 
         if (!old || review->spec_unchanged || review->op == WEBHOOK_OP_CREATE || (updated && updated->error))
                 return required;
@@ -165,7 +165,7 @@ static bool has_same_error(const struct pool *a, const struct pool *b)
         return x && y && strcmp(x, y) == 0;
 }
 
-/* Checks a new or changed spec against the other objects. @old is NULL for a new pool. */
+/* Checks a new or changed spec against the other objects. @old is nullptr for a new pool. */
 static void validate_pool_spec(struct webhook_review *review, const struct webhook_snapshot *snapshot,
         const struct pool *old, struct pool *p)
 {
@@ -186,7 +186,7 @@ void webhook_validate_pool(struct webhook_review *review, const struct webhook_s
                 if (review->code)
                         return;
                 if (old)
-                        webhook_warn_pool_impact(review, snapshot, old, NULL);
+                        webhook_warn_pool_impact(review, snapshot, old, nullptr);
                 return;
         }
         /* A request whose objects are missing or cannot be decoded was denied before this call. */
@@ -228,7 +228,7 @@ static void warn_if_ineffective(
 {
         const struct webhook_object_list *pools = &snapshot->lists[WEBHOOK_POOLS],
                                          *nodes = &snapshot->lists[WEBHOOK_NODES];
-        CLEANUP(freep) const struct object **sorted_pools = NULL, **sorted_nodes = NULL;
+        CLEANUP(freep) const struct object **sorted_pools = nullptr, **sorted_nodes = nullptr;
         struct diagnose_l2adv_input input = { .n_pools = pools->n,
                 .n_nodes = nodes->n,
                 .nodes_known = nodes->known,
@@ -247,8 +247,8 @@ static void warn_if_ineffective(
 
 void webhook_validate_l2adv(struct webhook_review *review, const struct webhook_snapshot *snapshot)
 {
-        const struct l2adv *l = review->object ? l2adv_of(review->object) : NULL;
-        const char *spec_error = l ? l2adv_config_error(l) : NULL;
+        const struct l2adv *l = review->object ? l2adv_of(review->object) : nullptr;
+        const char *spec_error = l ? l2adv_config_error(l) : nullptr;
 
         if (review->op == WEBHOOK_OP_DELETE)
                 return;

@@ -30,7 +30,7 @@ struct control_host { /* What the control loop lends to an announcer. Valid unti
         struct node_reporter *node_reporter;
 };
 
-/* An announcer's part of the readiness message. The strings are borrowed, or NULL. */
+/* An announcer's part of the readiness message. The strings are borrowed, or nullptr. */
 struct control_readiness {
         bool is_ready;
         const char *awaited; /* Completes "waiting for the first list of". */
@@ -49,7 +49,8 @@ struct control_announcer_ops { /* @self is control_announcer.self. */
         void (*on_object)(void *self, const struct resource_type *type, const struct object *old,
                 const struct object *now);
         void (*on_synced)(void *self); /* The caches are complete. The first batch presents every Service. */
-        /* Tells the UID of this speaker's Pod. An earlier call may pass NULL, which means: do not wait for it. */
+        /* Tells the UID of this speaker's Pod. An earlier call may pass nullptr, which means: do not wait for
+         * it. */
         void (*on_pod_uid)(void *self, const char *uid);
 
         /* Optional. Begins a batch, with an up-to-date inventory. A call of view_present_all() or

@@ -57,8 +57,8 @@ void config_errors_format(struct buf *out, const struct config_errors_kind *kind
 void config_errors_log_change(
         const struct config_errors_kind *kind, const struct object *old, const struct object *now)
 {
-        const char *old_error = old ? kind->error_of(old) : NULL,
-                   *new_error = now ? kind->error_of(now) : NULL;
+        const char *old_error = old ? kind->error_of(old) : nullptr,
+                   *new_error = now ? kind->error_of(now) : nullptr;
 
         if (new_error && (!old_error || strcmp(old_error, new_error) != 0)) {
                 kind->log_invalid(now, new_error);

@@ -7,7 +7,7 @@
 
 struct config_errors_kind {
         const char *name;
-        const char *(*error_of)(const struct object *o); /* Returns NULL for a valid object. */
+        const char *(*error_of)(const struct object *o); /* Returns nullptr for a valid object. */
         void (*log_invalid)(const struct object *o, const char *error); /* Logs the error and its effect. */
 };
 

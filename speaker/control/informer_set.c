@@ -159,7 +159,7 @@ int informer_set_add(struct informer_set *s, const struct informer_set_resource 
         *inf = (struct informer_set_entry){ .set = s, .resource = resource, .ctx = ctx };
         r = informer_new(&inf->informer, s->conf.kube,
                 &(struct informer_conf){ .type = resource->type,
-                        .ns = resource->own_ns ? s->conf.ns : NULL,
+                        .ns = resource->own_ns ? s->conf.ns : nullptr,
                         .decode = resource->decode,
                         .on_change = on_change,
                         .on_synced = on_synced,

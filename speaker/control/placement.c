@@ -33,11 +33,11 @@ static int compare_number(const char *value, const struct str_list *limits)
 
         if (!is_comparable)
                 return 0;
-        limit = strtoll(limits->v[0], NULL, 10);
+        limit = strtoll(limits->v[0], nullptr, 10);
         return (number > limit) - (number < limit);
 }
 
-/* @value is NULL if the node lacks the key. */
+/* @value is nullptr if the node lacks the key. */
 static bool meets(const cJSON *requirement, const char *value)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);

@@ -5,5 +5,5 @@
 #include "common/api/node.h"
 
 bool placement_has_labels(const struct node *node, const struct kv_list *node_selector);
-/* @spec is that of the DaemonSet's Pod template. NULL allows every node without a taint. */
+/* @spec is that of the DaemonSet's Pod template. nullptr allows every node without a taint. */
 bool placement_allows(const cJSON *spec, const struct node *node);

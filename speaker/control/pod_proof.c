@@ -46,7 +46,7 @@ static bool is_better(const struct pod *a, const struct pod *b)
 
 const struct pod *pod_proof_last_speaker(const struct pod *const *pods, size_t n)
 {
-        const struct pod *best = n > 0 ? pods[0] : NULL;
+        const struct pod *best = n > 0 ? pods[0] : nullptr;
 
         for (size_t i = 1; i < n; i++)
                 if (is_better(pods[i], best))

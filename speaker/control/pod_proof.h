@@ -6,10 +6,11 @@
 /* A Pod that takes longer than this to create or to delete is stuck, for example on an image or a dead node. */
 #define POD_PROOF_START_S 10
 
-/* True if a process's own Pod is being deleted, is gone, or has been replaced. @pods are all Pods that may be that
- * Pod, and @uid is its UID, or NULL if the process has never seen it. */
+/* True if a process's own Pod is being deleted, is gone, or has been replaced. @pods are all Pods that may be
+ * that Pod, and @uid is its UID, or nullptr if the process has never seen it. */
 bool pod_proof_is_deleted(const struct pod *const *pods, size_t n, const char *uid);
-/* Returns the Pod in which a node's speaker last ran, among the speaker Pods of that node; NULL if @n is 0. */
+/* Returns the Pod in which a node's speaker last ran, among the speaker Pods of that node; nullptr if @n is
+ * 0. */
 const struct pod *pod_proof_last_speaker(const struct pod *const *pods, size_t n);
 /* True if a speaker is about to start on the node of @pod: the kubelet is creating its container, or Kubernetes is
  * replacing the Pod. @now_s is Unix time. */

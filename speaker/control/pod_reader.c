@@ -47,7 +47,7 @@ static void list_fini(struct pod_reader_list *l)
 /* Returns an error unless @res is a complete list of Pods. */
 static int decode_list(struct pod_reader_list *l, const struct kube_response *res)
 {
-        CLEANUP(json_deletep) cJSON *tree = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
         const cJSON *items, *item;
         const int code = kube_response_code(res);
 
@@ -78,7 +78,7 @@ static void report(const struct pod_reader *r, const char *node, const struct ku
                 r->conf.on_own(r->conf.ctx, code, l.pods, l.n);
                 return;
         }
-        pod = code == 0 ? pod_proof_last_speaker(l.pods, l.n) : NULL;
+        pod = code == 0 ? pod_proof_last_speaker(l.pods, l.n) : nullptr;
         if (pod)
                 r->conf.on_node(r->conf.ctx, node, pod);
 }
@@ -140,7 +140,7 @@ static bool start_read(struct pod_reader *r, const char *node, struct buf *path,
 static void select_by_field(
         struct buf *path, const struct pod_reader *r, const char *field, const char *value)
 {
-        kube_resource_path(path, &resource_pods, r->conf.ns, NULL, NULL);
+        kube_resource_path(path, &resource_pods, r->conf.ns, nullptr, nullptr);
         buf_addf(path, "?fieldSelector=%s%%3D", field);
         buf_add_url(path, value);
 }
@@ -170,7 +170,7 @@ void pod_reader_read_own(struct pod_reader *r)
         assert(!r->closer.closing);
         started = select_own(&path, r) && start_read(r, "", &path, POD_READER_OWN_MS);
         if (!started)
-                r->conf.on_own(r->conf.ctx, ERR_MISSING, NULL, 0);
+                r->conf.on_own(r->conf.ctx, ERR_MISSING, nullptr, 0);
 }
 
 static bool may_read(const struct pod_reader *r, const char *node)

@@ -17,7 +17,7 @@ static bool is_own(const struct revisions *r, const struct pod *pod, const char 
 
 void revisions_find_own(struct revisions *r, const char *node, const char *pod)
 {
-        r->own = NULL;
+        r->own = nullptr;
         for (size_t i = 0; i < r->n_pods && !r->own; i++)
                 if (is_own(r, pod_of(r->pods[i]), node, pod))
                         r->own = pod_of(r->pods[i]);

@@ -9,7 +9,7 @@ struct revisions {
         const struct object **pods; /* Pods of the speakers' namespace, with or without this speaker's. */
         size_t n_pods;
         bool are_all_speakers; /* Otherwise only the Pods of this speaker's DaemonSet count. */
-        const struct pod *own; /* NULL if it is not among them. */
+        const struct pod *own; /* nullptr if it is not among them. */
 };
 
 enum revisions_relation {

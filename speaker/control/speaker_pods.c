@@ -17,7 +17,7 @@ static void on_change(void *ctx, const struct object *old, const struct object *
 
 static void on_synced(void *ctx)
 {
-        on_change(ctx, NULL, NULL);
+        on_change(ctx, nullptr, nullptr);
 }
 
 /* MetalLB's own roles allow speakers to list Pods but not to watch them. */
@@ -41,7 +41,7 @@ static void on_state(void *ctx, bool ok UNUSED, int code, const char *message UN
                 log_denial(p);
         p->is_refused = code == ERR_DENIED || code == ERR_MISSING;
         if (p->is_refused)
-                on_change(p, NULL, NULL);
+                on_change(p, nullptr, nullptr);
 }
 
 void speaker_pods_listen(struct speaker_pods *p, struct speaker_pods_listener listener)

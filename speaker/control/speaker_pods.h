@@ -21,7 +21,7 @@ struct speaker_pods {
         /* The label selector of the speaker Pods. With "", all Pods of DaemonSets are watched. */
         const char *labels;
 
-        struct informer *informer; /* NULL while the watch does not run. */
+        struct informer *informer; /* nullptr while the watch does not run. */
         bool is_refused;
         struct speaker_pods_listener listeners[SPEAKER_PODS_LISTENERS_MAX];
         size_t n_listeners;

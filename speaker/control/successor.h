@@ -14,11 +14,11 @@ enum successor_pod_state {
 };
 
 struct successor_evidence {
-        const struct node *node; /* NULL if the Node does not exist. */
+        const struct node *node; /* nullptr if the Node does not exist. */
         enum successor_pod_state pod_state;
-        const struct pod *pod; /* The last version of this speaker's Pod that was seen, or NULL. */
+        const struct pod *pod; /* The last version of this speaker's Pod that was seen, or nullptr. */
         bool is_daemon_set_deleted; /* False if the DaemonSet was not read. */
-        /* The spec of the DaemonSet's Pod template, or NULL if it was not read. */
+        /* The spec of the DaemonSet's Pod template, or nullptr if it was not read. */
         const cJSON *template_spec;
 };
 

@@ -13,12 +13,12 @@
 struct successor_lookup {
         struct successor_lookup_conf conf;
         struct pod_reader *reader;
-        char *own_uid; /* NULL if unknown. */
+        char *own_uid; /* nullptr if unknown. */
 
         struct object *pod; /* These three are as in struct successor_evidence. */
         enum successor_pod_state pod_state;
         bool is_daemon_set_deleted;
-        cJSON *daemon_set; /* NULL unless it has been read. */
+        cJSON *daemon_set; /* nullptr unless it has been read. */
 
         bool is_running, is_reading_pod, has_asked_for_daemon_set;
         uint64_t deadline_ms;
@@ -93,14 +93,14 @@ static void note_daemon_set(struct successor_lookup *l, const struct kube_respon
                 return;
         if (json_parse(&l->daemon_set, res->body, res->len) == 0)
                 l->is_daemon_set_deleted =
-                        json_str_at(l->daemon_set, "metadata.deletionTimestamp", NULL) != NULL;
+                        json_str_at(l->daemon_set, "metadata.deletionTimestamp", nullptr) != nullptr;
 }
 
 static void on_daemon_set(void *ctx, const struct kube_response *res)
 {
         struct successor_lookup *l = ctx;
 
-        l->daemon_set_request = NULL;
+        l->daemon_set_request = nullptr;
         if (!closer_finish_job(&l->closer))
                 return;
         note_daemon_set(l, res);
@@ -123,7 +123,7 @@ static void read_daemon_set(struct successor_lookup *l)
         if (!is_due)
                 return;
         l->has_asked_for_daemon_set = true;
-        kube_resource_path(&path, &resource_daemon_sets, l->conf.ns, name, NULL);
+        kube_resource_path(&path, &resource_daemon_sets, l->conf.ns, name, nullptr);
         call.path = buf_str(&path);
         call.timeout_ms = (unsigned)(l->deadline_ms - now_ms);
         if (kube_send(l->conf.kube, &l->daemon_set_request, &call) == 0)

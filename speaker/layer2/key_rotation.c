@@ -122,8 +122,8 @@ void key_rotation_close(struct key_rotation *kr)
         if (!kr->open)
                 return;
         kr->open = false;
-        uv_close((uv_handle_t *)&kr->reread_timer, NULL);
-        uv_close((uv_handle_t *)&kr->rekey_timer, NULL);
-        uv_close((uv_handle_t *)&kr->secret_poll, NULL);
+        uv_close((uv_handle_t *)&kr->reread_timer, nullptr);
+        uv_close((uv_handle_t *)&kr->rekey_timer, nullptr);
+        uv_close((uv_handle_t *)&kr->secret_poll, nullptr);
         OPENSSL_cleanse(&kr->pending_key, sizeof(kr->pending_key));
 }

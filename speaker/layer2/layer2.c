@@ -22,7 +22,7 @@ struct layer2 {
         bool use_memberlist;
         struct memberlist_conf memberlist;
         struct key_rotation key_rotation;
-        struct dataplane *dataplane; /* NULL unless the thread runs. */
+        struct dataplane *dataplane; /* nullptr unless the thread runs. */
         struct l2control *control;
 };
 
@@ -98,7 +98,7 @@ static int configure_memberlist(struct layer2 *s, struct err *e)
                 return 0;
         }
         s->memberlist = (struct memberlist_conf){ .name = s->opt->node_name,
-                .port = (uint16_t)strtol(s->opt->ml_bind_port, NULL, 10) };
+                .port = (uint16_t)strtol(s->opt->ml_bind_port, nullptr, 10) };
         r = speaker_options_memberlist_addrs(&s->memberlist.bind, &s->memberlist.advertise, s->opt, e);
         if (r == 0)
                 r = config_files_load_tuning(
@@ -132,11 +132,11 @@ int layer2_new(struct layer2 **ret, const struct speaker_options *opt, struct er
 struct layer2 *layer2_free(struct layer2 *s)
 {
         if (!s)
-                return NULL;
+                return nullptr;
         (void)l2control_free(s->control);
         keyring_wipe(&s->memberlist.keys);
         free(s);
-        return NULL;
+        return nullptr;
 }
 
 /* Records this start and returns the failback delay that applies to it: the time for which this node leaves
@@ -148,7 +148,7 @@ static uint32_t initial_failback_ms(const struct layer2 *s)
 
         if (!s->use_memberlist || configured_ms == 0 || configured_ms == FAILOVER_NO_FAILBACK)
                 return configured_ms;
-        starts = restart_count_record(s->opt->state_file, (uint64_t)time(NULL));
+        starts = restart_count_record(s->opt->state_file, (uint64_t)time(nullptr));
         ms = restart_count_delay(starts, configured_ms);
         if (ms > configured_ms)
                 log_warn(
@@ -173,7 +173,7 @@ static int open_dataplane(struct layer2 *s, uv_loop_t *loop, struct metrics *reg
                 .announce_rate = (uint32_t)s->opt->announce_rate,
                 .reg = reg,
                 .node = s->opt->node_name,
-                .gossip = s->use_memberlist ? &s->memberlist : NULL,
+                .gossip = s->use_memberlist ? &s->memberlist : nullptr,
                 .require_subnet = strcmp(s->opt->require_subnet, "off") != 0,
                 .spread_groups = s->opt->spread_groups,
                 .policy = conflict_policy(s->opt->conflict_policy),
@@ -210,7 +210,7 @@ int layer2_start(struct layer2 *s, uv_loop_t *loop, struct metrics *reg, struct 
                         .failover_ms = (uint32_t)opt->failover_ms,
                         .memberlist_port = s->memberlist.port,
                         .state_file_path = opt->state_file,
-                        .unusable = lacks_net_raw ? NO_NET_RAW_MESSAGE : NULL,
+                        .unusable = lacks_net_raw ? NO_NET_RAW_MESSAGE : nullptr,
                         .use_memberlist = s->use_memberlist,
                         .ml_labels = opt->ml_labels,
                         .memberlist_family = s->memberlist.bind.family,

@@ -62,7 +62,7 @@ unsigned restart_count_record(const char *state_file_path, uint64_t now_s)
                 return 1;
         buf_addf(&path, "%s.starts", state_file_path);
         starts = restart_count_next(
-                read_file_head(text, sizeof(text), buf_str(&path)) < 0 ? NULL : text, now_s);
+                read_file_head(text, sizeof(text), buf_str(&path)) < 0 ? nullptr : text, now_s);
         (void)snprintf(text, sizeof(text), FORMAT, starts, now_s);
         write_text(buf_str(&path), text);
         return starts;

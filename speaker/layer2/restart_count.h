@@ -16,7 +16,7 @@
 #define RESTART_COUNT_MAX_DELAY_MS 300000u
 
 /* Returns the number of consecutive starts, including a start at @now_s (Unix time). @text is the content of
- * the file, or NULL for the very first start. */
+ * the file, or nullptr for the very first start. */
 unsigned restart_count_next(const char *text, uint64_t now_s);
 /* Returns the failback delay for the given number of consecutive starts. The first start is not a restart and
  * a single restart is tolerated, so the delay doubles from the third start on. */

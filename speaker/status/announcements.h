@@ -8,7 +8,7 @@
 
 struct announcements { /* All pointers are borrowed. */
         const char *node;
-        struct events *events; /* If NULL, no events are recorded. */
+        struct events *events; /* If nullptr, no events are recorded. */
         struct metrics_family *gauge, *awaiting_session;
 };
 

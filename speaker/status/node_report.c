@@ -16,7 +16,7 @@
 struct node_reporter {
         struct node_reporter_conf conf;
         struct nodereport report;
-        char *last_text; /* The report last passed to write(); NULL if none. */
+        char *last_text; /* The report last passed to write(); nullptr if none. */
         uv_timer_t timer;
         struct rng rng;
         struct closer closer;

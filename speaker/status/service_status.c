@@ -52,7 +52,7 @@
 struct service_status_entry { /* The state of one Service. Keep it small: there may be thousands. */
         struct tree_node node; /* Ordered by namespace and name. */
         struct service_status_writer *w;
-        /* The Service's object in the informer's store; NULL if none. Must not be dereferenced after
+        /* The Service's object in the informer's store; nullptr if none. Must not be dereferenced after
          * service_status_close(), because the store may be freed before the cancelled requests complete. */
         const struct object *cached;
         /* Link in either the write queue or the list of entries that wait for the watch. */
@@ -61,7 +61,7 @@ struct service_status_entry { /* The state of one Service. Keep it small: there 
         /* Hash of the resourceVersion that the watch must deliver, or EXPECT_DELETED; 0 if not waiting. */
         uint64_t expected;
         uint64_t expected_until_ms;
-        char **names; /* A single allocation; NULL for an empty list. */
+        char **names; /* A single allocation; nullptr for an empty list. */
         unsigned n_names;
         uint32_t service_uid_hash;
         struct ip_pair ips;
@@ -83,7 +83,7 @@ TAILQ_HEAD(service_status_entry_list, service_status_entry);
 struct service_status_stale {
         TAILQ_ENTRY(service_status_stale) link;
         struct service_status_writer *w;
-        struct kube_request *request; /* The DELETE in flight; NULL while queued. */
+        struct kube_request *request; /* The DELETE in flight; nullptr while queued. */
         char name[];
 };
 TAILQ_HEAD(service_status_stale_list, service_status_stale);
@@ -158,9 +158,10 @@ static struct status_object_desired desired_of(const struct service_status_entry
                 .n_names = e->n_names };
 }
 
-static struct service_status_entry *entry_at(struct tree_node *node) /* Returns NULL if @node is NULL. */
+static struct service_status_entry *entry_at(
+        struct tree_node *node) /* Returns nullptr if @node is nullptr. */
 {
-        return node ? container_of(node, struct service_status_entry, node) : NULL;
+        return node ? container_of(node, struct service_status_entry, node) : nullptr;
 }
 
 static int key_cmp(const void *key, struct tree_node *node)
@@ -322,7 +323,7 @@ static void on_timer(uv_timer_t *t)
         if (w->paused && now >= w->pause_until_ms)
                 w->paused = false;
         for (struct service_status_entry *e;
-                (e = TAILQ_FIRST(&w->expecting)) != NULL && now >= e->expected_until_ms;) {
+                (e = TAILQ_FIRST(&w->expecting)) != nullptr && now >= e->expected_until_ms;) {
                 set_expectation(e, 0);
                 enqueue_or_free(e);
         }
@@ -366,7 +367,7 @@ static void report_permanent_error(struct service_status_writer *w, int code, co
         if (!is_permanent_error(code))
                 return;
         report_result(w, code);
-        if (log_limit_ok(&w->log_limit, uv_now(w->timer.loop), LOG_INTERVAL_MS, NULL))
+        if (log_limit_ok(&w->log_limit, uv_now(w->timer.loop), LOG_INTERVAL_MS, nullptr))
                 w->warn(message, code);
 }
 
@@ -381,8 +382,8 @@ static int send_request(struct service_status_writer *w, struct kube_request **r
         const char *other_verb = name ? "delete" : "create";
         struct kube_call call = {
                 .method = method,
-                .content_type = is_patch ? KUBE_MERGE_PATCH : NULL,
-                .body = body ? buf_str(body) : NULL,
+                .content_type = is_patch ? KUBE_MERGE_PATCH : nullptr,
+                .body = body ? buf_str(body) : nullptr,
                 .body_len = body ? body->len : 0,
                 .on_done = on_done,
                 .ctx = ctx,
@@ -402,7 +403,7 @@ static int send_request(struct service_status_writer *w, struct kube_request **r
 }
 
 /* Parses a response that contains the object. Returns the hash of its resourceVersion, or 0 if there is none.
- * Appends the object's name to @name unless @name is NULL. */
+ * Appends the object's name to @name unless @name is nullptr. */
 static uint64_t parse_response(const struct kube_response *res, struct buf *name)
 {
         struct peek p;
@@ -434,7 +435,7 @@ static void finish_write(
         struct service_status_writer *w = e->w;
 
         assert(e->busy && w->in_flight > 0);
-        e->request = NULL;
+        e->request = nullptr;
         e->busy = false;
         w->in_flight--;
         if (!w->closer.closing) {
@@ -462,7 +463,7 @@ static void on_written(void *ctx, const struct kube_response *res)
         int code = denied_classify_write(e->w->kube, &e->w->permissions[ACTION_SET_STATUS], res);
 
         if (code != ERR_MISSING)
-                finish_write(e, code, parse_response(res, NULL), res);
+                finish_write(e, code, parse_response(res, nullptr), res);
         else if (e->cached) /* The object was deleted; wait for the watch to confirm that. */
                 finish_write(e, 0, EXPECT_DELETED, res);
         else /* If the CRD is missing instead, creating the object again shows that. */
@@ -509,21 +510,22 @@ static int start_action(struct service_status_entry *e, enum service_status_acti
         CLEANUP(buf_fini) struct buf body = BUF_INIT;
         const struct status_object_desired desired = desired_of(e);
         struct service_status_writer *w = e->w;
-        const char *name = e->cached ? e->cached->name : NULL;
+        const char *name = e->cached ? e->cached->name : nullptr;
 
         assert(!e->request && !e->expected); /* One write at a time for each Service. */
         switch (action) {
         case ACTION_CREATE:
                 status_object_create_body(&body, &desired, w->pod, w->uid);
-                return send_request(w, &e->request, "POST", NULL, NULL, &body, on_created, e);
+                return send_request(w, &e->request, "POST", nullptr, nullptr, &body, on_created, e);
         case ACTION_SET_METADATA:
                 status_object_metadata_patch(&body, &desired, w->pod, w->uid);
-                return send_request(w, &e->request, "PATCH", name, NULL, &body, on_written, e);
+                return send_request(w, &e->request, "PATCH", name, nullptr, &body, on_written, e);
         case ACTION_SET_STATUS:
                 e->status_written = true;
                 status_object_status_patch(&body, &desired);
                 return send_request(w, &e->request, "PATCH", name, "status", &body, on_written, e);
-        case ACTION_DELETE: return send_request(w, &e->request, "DELETE", name, NULL, NULL, on_deleted, e);
+        case ACTION_DELETE:
+                return send_request(w, &e->request, "DELETE", name, nullptr, nullptr, on_deleted, e);
         case ACTION_NONE: break;
         }
         return 0;
@@ -550,7 +552,7 @@ static void on_stale_deleted(void *ctx, const struct kube_response *res)
         assert(s->request && w->in_flight > 0);
         TAILQ_REMOVE(&w->stale_in_flight, s, link);
         w->in_flight--;
-        s->request = NULL;
+        s->request = nullptr;
         if (w->closer.closing || code == 0 || code == ERR_MISSING || code == ERR_REJECTED) {
                 free(s);
         } else {
@@ -587,8 +589,8 @@ static void process_queue(struct service_status_writer *w)
                                 enqueue_or_free(e);
                         }
                 } else if (!e && s) {
-                        if (send_request(w, &s->request, "DELETE", s->name, NULL, NULL, on_stale_deleted, s) <
-                                0) {
+                        if (send_request(w, &s->request, "DELETE", s->name, nullptr, nullptr,
+                                    on_stale_deleted, s) < 0) {
                                 pause_writing(w, 0);
                                 continue;
                         }
@@ -609,7 +611,7 @@ static void add_stale(struct service_status_writer *w, const char *name)
         struct service_status_stale *s = xmalloc(sizeof(*s) + len);
 
         s->w = w;
-        s->request = NULL;
+        s->request = nullptr;
         memcpy(s->name, name, len);
         TAILQ_INSERT_TAIL(&w->stale, s, link);
 }
@@ -638,7 +640,7 @@ static void on_sweep_done(void *ctx, int code)
 {
         struct service_status_writer *w = ctx;
 
-        w->sweep = NULL;
+        w->sweep = nullptr;
         if (!w->closer.closing && code < 0) {
                 w->needs_full_sweep = true;
                 schedule_sweep(w, backoff_next(&w->backoff, &w->rng));
@@ -755,7 +757,7 @@ static void unlink_object(struct service_status_writer *w, const struct object *
 
         if (!e || e->cached != old)
                 return;
-        e->cached = NULL;
+        e->cached = nullptr;
         e->rejected = false;
         if (e->expected == EXPECT_DELETED)
                 set_expectation(e, 0);
@@ -840,11 +842,11 @@ static void on_state(void *ctx, bool ok, int code, const char *message)
 static struct service_status_writer *writer_free(struct service_status_writer *w)
 {
         if (!w)
-                return NULL;
+                return nullptr;
         assert(w->in_flight == 0 && TAILQ_EMPTY(&w->stale_in_flight) && !w->sweep);
         while (w->entries.root)
                 entry_free(entry_at(w->entries.root));
-        for (struct service_status_stale *s; (s = TAILQ_FIRST(&w->stale)) != NULL;) {
+        for (struct service_status_stale *s; (s = TAILQ_FIRST(&w->stale)) != nullptr;) {
                 TAILQ_REMOVE(&w->stale, s, link);
                 free(s);
         }
@@ -853,7 +855,7 @@ static struct service_status_writer *writer_free(struct service_status_writer *w
         free(w->pod);
         free(w->uid);
         free(w);
-        return NULL;
+        return nullptr;
 }
 DEFINE_CLEANUP(struct service_status_writer, writer_free);
 

@@ -37,9 +37,10 @@ struct service_status_conf { /* The struct and its strings are copied. */
          * address back. 0 disables the delay. */
         unsigned retain_ms;
         /* Called when the initial list completes or fails permanently, once for each announced Service that
-         * has no status object from this node yet. An object for another UID does not count. May be NULL. */
+         * has no status object from this node yet. An object for another UID does not count. May be
+         * nullptr. */
         void (*on_new_announcement)(void *ctx, const char *ns, const char *name);
-        /* Receives the code of each permanent failure, and 0 when a request has succeeded. May be NULL. */
+        /* Receives the code of each permanent failure, and 0 when a request has succeeded. May be nullptr. */
         void (*on_result)(void *ctx, int code);
         void *ctx;
 };

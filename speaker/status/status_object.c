@@ -38,7 +38,7 @@ char **status_object_copy_names(const char *const *names, size_t n)
         char **block, *p;
 
         if (n == 0)
-                return NULL;
+                return nullptr;
         for (size_t i = 0; i < n; i++)
                 size += strlen(names[i]) + 1;
         block = xmalloc(size);
@@ -57,14 +57,14 @@ static void fill(struct object *o, const cJSON *json)
 {
         struct status_object *s = (struct status_object *)o;
         const cJSON *meta = json_at(json, "metadata"), *labels = json_at(meta, "labels");
-        const cJSON *status = json_at(json, "status"), *owners = NULL;
+        const cJSON *status = json_at(json, "status"), *owners = nullptr;
 
         s->service_ns = object_text(o->arena, labels, "metallb.io/service-namespace");
         s->service_name = object_text(o->arena, labels, "metallb.io/service-name");
         s->service_uid_hash = status_read_uid_hash(json);
         s->ips = status_read_ips(json);
-        s->has_status = json_str_at(status, "node", NULL) != NULL;
-        s->status_names_service = json_str_at(status, "serviceName", NULL) != NULL;
+        s->has_status = json_str_at(status, "node", nullptr) != nullptr;
+        s->status_names_service = json_str_at(status, "serviceName", nullptr) != nullptr;
         s->identity_hash = status_object_hash_identity(json_str_at(status, "node", ""),
                 s->status_names_service ? json_str_at(status, "serviceNamespace", "") : s->service_ns,
                 json_str_at(status, "serviceName", s->service_name));
@@ -75,7 +75,7 @@ static void fill(struct object *o, const cJSON *json)
 
 static void hash_list(struct status_object *s, const cJSON *json, const struct status_object_kind *kind)
 {
-        const cJSON *list = NULL, *item;
+        const cJSON *list = nullptr, *item;
         const char *previous = "";
 
         s->is_sorted = true;

@@ -56,13 +56,13 @@ struct status_object_desired { /* The desired content of an object. All pointers
 uint64_t status_object_hash_identity(const char *node, const char *service_ns, const char *service_name);
 uint64_t status_object_hash_names(const char *const *names, size_t n);
 uint64_t status_object_hash_owner(const char *uid);
-/* Copies an array of strings into a single allocation, which the caller releases with free(). Returns NULL
+/* Copies an array of strings into a single allocation, which the caller releases with free(). Returns nullptr
  * if @n is 0. */
 char **status_object_copy_names(const char *const *names, size_t n) MUST_CHECK;
 
 /* These functions append request bodies: a POST that creates the object (the API server generates the name),
- * a merge patch of its annotations and ownerReferences, and a merge patch of its status. If @pod is NULL, no owner is
- * written. */
+ * a merge patch of its annotations and ownerReferences, and a merge patch of its status. If @pod is nullptr,
+ * no owner is written. */
 void status_object_create_body(
         struct buf *b, const struct status_object_desired *desired, const char *pod, const char *uid);
 void status_object_metadata_patch(

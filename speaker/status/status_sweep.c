@@ -27,17 +27,17 @@ struct status_sweep {
 static struct status_sweep *status_sweep_free(struct status_sweep *s)
 {
         if (!s)
-                return NULL;
+                return nullptr;
         stream_free(s->stream);
         free(s);
-        return NULL;
+        return nullptr;
 }
 DEFINE_CLEANUP(struct status_sweep, status_sweep_free);
 
 static int on_object(void *ctx, const char *bytes, size_t len, bool truncated)
 {
-        CLEANUP(json_deletep) cJSON *tree = NULL;
-        CLEANUP(object_freep) struct object *o = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
+        CLEANUP(object_freep) struct object *o = nullptr;
         struct status_sweep *s = ctx;
         const cJSON *node;
 
@@ -97,7 +97,7 @@ int status_sweep_start(struct status_sweep **ret, const struct status_sweep_conf
         s->conf = *conf;
         (void)label_value(s->node, conf->node);
         s->stream = stream_new(STREAM_LIST, OBJECT_MAX, on_object, s);
-        kube_resource_path(&path, conf->kind->type, conf->ns, NULL, NULL);
+        kube_resource_path(&path, conf->kind->type, conf->ns, nullptr, nullptr);
         add_query(&path, conf, s->node);
         r = kube_send(conf->kube, &s->request,
                 &(struct kube_call){ .method = "GET",

@@ -83,10 +83,10 @@ struct view_service *view_find_service(const struct view *v, const char *ns, con
 {
         struct tree_node *node = tree_find(&v->services, (const char *[]){ ns, name }, compare_key);
 
-        return node ? service_at(node) : NULL;
+        return node ? service_at(node) : nullptr;
 }
 
-/* Finds or creates an entry. Returns NULL for a name that the API server would reject as too long. */
+/* Finds or creates an entry. Returns nullptr for a name that the API server would reject as too long. */
 static struct view_service *get_service(struct view *v, const char *ns, const char *name)
 {
         const size_t ns_size = strlen(ns) + 1, name_size = strlen(name) + 1;
@@ -104,7 +104,7 @@ static struct view_service *get_service(struct view *v, const char *ns, const ch
 static void release_ref(struct view_service *s, struct view_endpointslice_ref *ref)
 {
         if (ref == &s->embedded_ref)
-                ref->o = NULL;
+                ref->o = nullptr;
         else
                 free(ref);
 }
@@ -173,14 +173,14 @@ struct view *view_new(const struct view_conf *conf)
 struct view *view_free(struct view *v)
 {
         if (!v)
-                return NULL;
+                return nullptr;
         while (v->services.root)
                 free_service(v, service_at(v->services.root));
         (void)inventory_free(v->inventory);
         free(v->ips);
         free(v->lb_class);
         free(v);
-        return NULL;
+        return nullptr;
 }
 
 /* ---- updates ---- */
@@ -225,7 +225,8 @@ static void remove_endpointslice(struct view *v, const struct endpointslice *eps
 
 static void add_endpointslice(struct view *v, const struct endpointslice *eps)
 {
-        struct view_service *s = eps->service[0] != '\0' ? get_service(v, eps->meta.ns, eps->service) : NULL;
+        struct view_service *s =
+                eps->service[0] != '\0' ? get_service(v, eps->meta.ns, eps->service) : nullptr;
         struct view_endpointslice_ref *ref;
 
         if (!s)
@@ -287,7 +288,7 @@ static void start_grace_period(struct view *v, struct view_service *s, uint64_t 
  * the grace period. */
 static void refresh_endpoints(struct view *v, struct view_service *s, uint64_t now_ms)
 {
-        const bool has_endpoint = view_count_endpoints(s, NULL) > 0;
+        const bool has_endpoint = view_count_endpoints(s, nullptr) > 0;
         const bool allows_grace = s->o && !s->o->local_policy && v->grace_ms > 0;
 
         if (has_endpoint || !allows_grace)
@@ -301,7 +302,7 @@ static void expire_grace_periods(struct view *v, uint64_t now_ms)
 {
         const struct view_grace *grace;
 
-        while ((grace = TAILQ_FIRST(&v->grace_queue)) != NULL && grace->until_ms <= now_ms) {
+        while ((grace = TAILQ_FIRST(&v->grace_queue)) != nullptr && grace->until_ms <= now_ms) {
                 struct view_service *s = grace->service;
 
                 end_grace_period(v, s);
@@ -367,7 +368,7 @@ void view_run(
                                 mark(v, service_at(node));
         v->presents_all = false;
         v->inventory_version = inventory_version(v->inventory);
-        for (struct view_service *s; (s = v->dirty) != NULL;) {
+        for (struct view_service *s; (s = v->dirty) != nullptr;) {
                 const struct view_change change = refresh_claims(v, s);
 
                 refresh_endpoints(v, s, now_ms);

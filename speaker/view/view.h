@@ -44,16 +44,17 @@ struct view_claim { /* One IP address in the status of one Service. */
 /* A Service. An entry also exists for a Service that is absent but that EndpointSlices refer to. Only the view
  * writes to it. Keep it small: there may be tens of thousands. */
 struct view_service {
-        const struct service *o; /* NULL if the Service was deleted or has not been seen yet. */
+        const struct service *o; /* nullptr if the Service was deleted or has not been seen yet. */
         struct view_claim *claims; /* In the order of the Service's status, as of the last view_run(). */
         struct view_endpointslice_ref *endpointslices;
 
         /* These fields are private. */
         struct tree_node node; /* Ordered by namespace and name. */
-        /* Storage for one element of `endpointslices`, because most Services have only one. Free if its `o` is NULL. */
+        /* Storage for one element of `endpointslices`, because most Services have only one. Free if its `o`
+         * is nullptr. */
         struct view_endpointslice_ref embedded_ref;
         struct view_service *next_dirty;
-        struct view_grace *grace; /* NULL unless the grace period of the last endpoint is running. */
+        struct view_grace *grace; /* nullptr unless the grace period of the last endpoint is running. */
         uint8_t n_holds;
         bool dirty;
 
@@ -72,7 +73,7 @@ struct view_change { /* A Service that is presented. Valid only during the callb
 struct view *view_new(const struct view_conf *conf);
 struct view *view_free(struct view *v);
 
-/* Each applies one update. @old is NULL for a new object, and @now is NULL for a deleted object. */
+/* Each applies one update. @old is nullptr for a new object, and @now is nullptr for a deleted object. */
 void view_update_service(struct view *v, const struct object *old, const struct object *now);
 void view_update_endpointslice(struct view *v, const struct object *old, const struct object *now);
 struct inventory *view_inventory(const struct view *v); /* Takes the updates of Nodes and pools. */
@@ -88,10 +89,10 @@ void view_run(
 /* Returns the time at which view_run() must be called: 0 if work is pending, UINT64_MAX if none is expected. */
 uint64_t view_deadline(const struct view *v);
 
-/* May be NULL. */
+/* May be nullptr. */
 struct view_service *view_find_service(const struct view *v, const char *ns, const char *name);
 const char *view_service_name(const struct view_service *s);
-/* Counts the usable endpoints on @node, or anywhere if @node is NULL. No grace period applies. */
+/* Counts the usable endpoints on @node, or anywhere if @node is nullptr. No grace period applies. */
 size_t view_count_endpoints(const struct view_service *s, const char *node);
 /* Counts the ready endpoints on @node, which leaves out those that are terminating. */
 size_t view_count_ready_endpoints(const struct view_service *s, const char *node);

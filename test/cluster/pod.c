@@ -37,9 +37,9 @@ static void install_signal_handlers(void)
         struct sigaction stop = { .sa_handler = exit_on_signal },
                          orphan = { .sa_handler = SIG_IGN, .sa_flags = SA_NOCLDWAIT };
 
-        sigaction(SIGTERM, &stop, NULL);
-        sigaction(SIGINT, &stop, NULL);
-        sigaction(SIGCHLD, &orphan, NULL);
+        sigaction(SIGTERM, &stop, nullptr);
+        sigaction(SIGINT, &stop, nullptr);
+        sigaction(SIGCHLD, &orphan, nullptr);
 }
 
 static int listen_at(int type, int port)
@@ -103,7 +103,7 @@ static void serve(nfds_t listeners)
                                 answer_datagram(fds[i].fd);
                                 continue;
                         }
-                        int c = accept4(fds[i].fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+                        int c = accept4(fds[i].fd, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
                         if (c >= 0 && used < MAX_FDS)
                                 fds[used++] = (struct pollfd){ .fd = c, .events = POLLIN };
                         else if (c >= 0)
@@ -122,7 +122,7 @@ int main(int argc, char **argv)
         if (argc - 1 > MAX_PORTS)
                 return 2;
         for (int i = 1; i < argc; i++) {
-                int port = (int)strtol(argv[i], NULL, 10);
+                int port = (int)strtol(argv[i], nullptr, 10);
 
                 fds[2 * i - 2] = (struct pollfd){ .fd = listen_at(SOCK_STREAM, port), .events = POLLIN };
                 fds[2 * i - 1] = (struct pollfd){ .fd = listen_at(SOCK_DGRAM, port), .events = POLLIN };

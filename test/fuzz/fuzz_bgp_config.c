@@ -31,7 +31,7 @@ struct fixture {
 
 static void store(struct fixture *f, size_t kind, const cJSON *json)
 {
-        CLEANUP(object_freep) struct object *o = NULL;
+        CLEANUP(object_freep) struct object *o = nullptr;
         size_t at = 0;
 
         if (kinds[kind].decode(&o, json) < 0)
@@ -61,7 +61,7 @@ static void check_entry(const struct bgpconf_entry *e, const struct bgpconf_entr
         for (const char *c = e->error; c && *c; c++)
                 require(*c >= ' ' && *c <= '~');
         if (before && before->active)
-                require(e->active != NULL);
+                require(e->active != nullptr);
         require(e->adv.n_communities <= BGPCONF_COMMUNITIES_MAX);
         require(!e->peer.password || bgppeer_word_of(e->peer.password).len <= BGPPEER_PASSWORD_MAX);
 }
@@ -104,7 +104,7 @@ static void resolve(struct fixture *f)
                 for (size_t i = 0; i < f->n[k]; i++)
                         check_entry(&f->conf->lists[k].v[i],
                                 bgpconf_find(previous, k, f->conf->lists[k].v[i].latest->name));
-        bgpconf_node_init(&f->node, f->conf, &own, NULL);
+        bgpconf_node_init(&f->node, f->conf, &own, nullptr);
         bgpconf_offers_keep(&f->node.offers, &before.offers, &own);
         for (size_t i = 0; i < f->n[POOLS]; i++)
                 check_routes(&f->node, pool_of(f->v[POOLS][i]));
@@ -112,8 +112,8 @@ static void resolve(struct fixture *f)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-        CLEANUP(json_deletep) cJSON *list = NULL;
-        struct fixture f = { .conf = NULL };
+        CLEANUP(json_deletep) cJSON *list = nullptr;
+        struct fixture f = { .conf = nullptr };
         const cJSON *item;
 
         if (size > 16384 || json_parse_all(&list, (const char *)data, size) < 0)

@@ -136,7 +136,7 @@ static void set_route(struct run *r, uint8_t bits)
         const struct bgp_attributes attributes = { bits & 16, bits & 16, bits & 64 ? 10 : 0, bits & 64,
                 numbers, bits & 64, numbers, bits & 32 };
 
-        bgp_session_set_route(r->s, &prefix, bits & 128 ? NULL : &attributes);
+        bgp_session_set_route(r->s, &prefix, bits & 128 ? nullptr : &attributes);
 }
 
 static void step(struct run *r)

@@ -20,7 +20,7 @@ static void read_archive(const char *bytes, size_t len)
         if (r < 0 && e.text[0] == '\0')
                 abort();
         snapshot_fini(&s);
-        while (tar_next(&reader, &entry, NULL) > 0)
+        while (tar_next(&reader, &entry, nullptr) > 0)
                 if (entry.data < bytes || entry.len > len - (size_t)(entry.data - bytes))
                         abort();
 }

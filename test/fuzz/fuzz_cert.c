@@ -55,12 +55,12 @@ static void check_validation(const struct cert_set *s)
 
 static void check_secret_round_trip(const struct cert_set *s)
 {
-        CLEANUP(object_freep) struct object *o = NULL;
-        CLEANUP(json_deletep) cJSON *json = NULL;
+        CLEANUP(object_freep) struct object *o = nullptr;
+        CLEANUP(json_deletep) cJSON *json = nullptr;
         struct buf body = BUF_INIT;
         struct cert_set back;
 
-        cert_objects_secret_body(&body, "ns", "name", NULL, s);
+        cert_objects_secret_body(&body, "ns", "name", nullptr, s);
         require(json_parse(&json, buf_str(&body), body.len) == 0 &&
                 cert_objects_secret_decode(&o, json) == 0);
         back = cert_objects_secret_certs(o);
@@ -73,7 +73,7 @@ static void check_tls_context(const char *pem)
         const struct http_server_tls tls = { .cert_pem = pem, .key_pem = pem };
         struct tlsctx_config *config = tlsctx_config_new(&tls);
         int64_t begin_s, end_s;
-        SSL_CTX *ctx = NULL;
+        SSL_CTX *ctx = nullptr;
         struct err e = { 0 };
 
         if (tlsctx_new(&ctx, config, &e) == 0)
@@ -87,7 +87,7 @@ static void check_tls_context(const char *pem)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-        char *pem = size < 16384 ? input_to_pem(data, size) : NULL;
+        char *pem = size < 16384 ? input_to_pem(data, size) : nullptr;
 
         if (pem) {
                 const struct cert_set s = { pem, pem, pem, pem };

@@ -10,7 +10,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-        CLEANUP(freep) char *text = size > 0 ? strndup((const char *)data, size) : NULL;
+        CLEANUP(freep) char *text = size > 0 ? strndup((const char *)data, size) : nullptr;
         struct condition_ips parsed = condition_ips_parse(text ? text : ""), again;
         size_t n = MIN(parsed.n, (size_t)2);
         char list[CONDITION_IPS_TEXT_MAX];

@@ -10,7 +10,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-        CLEANUP(freep) char *text = size > 0 ? strndup((const char *)data, size) : NULL;
+        CLEANUP(freep) char *text = size > 0 ? strndup((const char *)data, size) : nullptr;
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         struct conflict_history parsed, again;
 

@@ -14,7 +14,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         static const char *const names[] = { "lo", "eth0", "enx001122334455", "aaaaaaaaaaaaaaa",
                 "br\xc3\xbc\xff", "" };
         char *exact = malloc(size ? size : 1);
-        struct exclude *x = NULL;
+        struct exclude *x = nullptr;
         struct err e = { 0 };
         unsigned first = 0, again = 0;
 

@@ -10,7 +10,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(512);
-        CLEANUP(freep) char *text = size > 0 ? strndup((const char *)data, size) : NULL;
+        CLEANUP(freep) char *text = size > 0 ? strndup((const char *)data, size) : nullptr;
         const struct former_ips parsed = former_ips_parse(text ? text : "");
         const char *message = former_ips_format(a, &parsed);
         const struct former_ips again = former_ips_parse(message ? message : "");

@@ -64,9 +64,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         check_decode(&c, exact, size);
         c.label = "lab1";
         check_decode(&c, exact, size);
-        c.keys = NULL;
+        c.keys = nullptr;
         check_decode(&c, exact, size);
-        c.label = NULL;
+        c.label = nullptr;
         check_decode(&c, exact, size);
         free(exact);
         return 0;

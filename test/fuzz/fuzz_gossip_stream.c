@@ -61,7 +61,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         memcpy(exact, data + (size > 0), n);
         compare_whole_and_pieces(&c, false, exact, n, step);
         compare_whole_and_pieces(&c, true, exact, n, step);
-        c.keys = NULL;
+        c.keys = nullptr;
         compare_whole_and_pieces(&c, false, exact, n, step);
         compare_whole_and_pieces(&c, true, exact, n, step);
         c.label = "lab1";

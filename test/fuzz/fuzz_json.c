@@ -51,7 +51,7 @@ static void walk_selectors(const struct selector_list *l, const struct kv_list *
 static void walk_conditions(const struct condition_list *l)
 {
         for (size_t i = 0; i < l->n; i++)
-                require(condition_get(l, l->v[i].type) != NULL);
+                require(condition_get(l, l->v[i].type) != nullptr);
 }
 
 static void walk_service(const struct object *o)
@@ -163,7 +163,7 @@ static const struct {
 
 static void decode(size_t kind, const cJSON *json)
 {
-        struct object *o = NULL, *again = NULL;
+        struct object *o = nullptr, *again = nullptr;
         int r = kinds[kind].decode(&o, json);
 
         if (r < 0) {
@@ -183,7 +183,7 @@ static void decode(size_t kind, const cJSON *json)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-        cJSON *tree = NULL;
+        cJSON *tree = nullptr;
         char *exact;
 
         if (size == 0)
@@ -194,7 +194,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         memcpy(exact, data, size); /* The copy has no terminating NUL, so ASan detects a read past the end. */
         if (json_parse(&tree, exact + 1, size - 1) == 0) {
                 free(exact);
-                exact = NULL;
+                exact = nullptr;
                 for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
                         if ((uint8_t)kinds[i].letter == data[0])
                                 decode(i, tree);

@@ -26,7 +26,7 @@ static void check_exec_plugin(struct kube_conf *conf, const char *bytes, size_t 
                         abort();
                 return;
         }
-        execcred_format_request(&b, a, &x, conf, bytes && size > 0 ? "PEM" : NULL, false);
+        execcred_format_request(&b, a, &x, conf, bytes && size > 0 ? "PEM" : nullptr, false);
         if (execcred_apply_response(conf, &until, &x, bytes, size, &e) < 0 && e.text[0] == '\0')
                 abort();
         if (execcred_apply_response(conf, &until, &x, buf_str(&b), b.len, &e) == 0)
@@ -36,7 +36,7 @@ static void check_exec_plugin(struct kube_conf *conf, const char *bytes, size_t 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
         struct kubeconfig_file file = { .path = "/etc/k/config" };
-        struct kube_conf conf = { .server = NULL }, copy = { .server = NULL };
+        struct kube_conf conf = { .server = nullptr }, copy = { .server = nullptr };
         struct err e = { 0 };
         char *exact = malloc(size ? size : 1);
         int r;
@@ -45,7 +45,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                 return 0;
         memcpy(exact, data, size);
         if (yaml_parse(&file.tree, exact, size, &e) == 0) {
-                r = kubeconfig_resolve(&conf, &file, 1, NULL, &e);
+                r = kubeconfig_resolve(&conf, &file, 1, nullptr, &e);
                 if (r < 0 && (conf.server || e.text[0] == '\0'))
                         abort(); /* A failure must leave the output unchanged and set a message. */
                 if (r == 0 && (!conf.server || strncmp(conf.server, "http", 4) != 0))

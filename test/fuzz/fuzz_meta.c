@@ -33,7 +33,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         struct ip ip = { IP_V4, { 192, 0, 2, 1 } };
         struct node_meta *m = node_meta_decode(data, size);
 
-        (void)node_meta_reachability(m, &ip, NULL, 0);
+        (void)node_meta_reachability(m, &ip, nullptr, 0);
         if (m->native && size <= NODE_META_MAX)
                 check_round_trip(m);
         free(m);

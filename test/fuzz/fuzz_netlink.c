@@ -16,7 +16,7 @@ static void apply_datagram(struct linktab *t, const uint8_t *p, size_t len, stru
 {
         uint8_t *exact = malloc(len ? len : 1);
 
-        require(exact != NULL);
+        require(exact != nullptr);
         memcpy(exact, p, len);
         linktab_apply(t, exact, len, changes);
         (void)linktab_parse_route(exact, len); /* Only the sanitizers judge this call. */
@@ -29,8 +29,9 @@ static void check_invariants(const struct linktab *t)
                 const struct linktab_link *l = linktab_at(t, i);
 
                 require(i == 0 || linktab_at(t, i - 1)->index < l->index);
-                require(linktab_find(t, l->index) == l && linktab_by_mac(t, l->mac) != NULL);
-                require(l->index != 0 && l->name[0] != '\0' && memchr(l->name, 0, sizeof(l->name)) != NULL);
+                require(linktab_find(t, l->index) == l && linktab_by_mac(t, l->mac) != nullptr);
+                require(l->index != 0 && l->name[0] != '\0' &&
+                        memchr(l->name, 0, sizeof(l->name)) != nullptr);
                 require(l->n_addrs <= LINKTAB_ADDRS_MAX && (l->n_addrs == 0 || linktab_link_can_announce(l)));
                 for (size_t k = 0; k < l->n_addrs; k++) {
                         const struct linktab_addr *a = &l->addrs[k];
@@ -44,7 +45,7 @@ static void check_invariants(const struct linktab *t)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-        struct linktab *t = NULL;
+        struct linktab *t = nullptr;
         struct linktab_result changes;
         size_t split;
 

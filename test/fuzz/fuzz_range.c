@@ -58,7 +58,7 @@ static void check_range(const char *text)
                 return;
         (void)snprintf(canonical, sizeof(canonical), "%s - %s", ip_format(&r.first, first),
                 ip_format(&r.last, last));
-        require(ip_range_parse(&again, canonical, NULL) == 0);
+        require(ip_range_parse(&again, canonical, nullptr) == 0);
         require(ip_equal(&r.first, &again.first) && ip_equal(&r.last, &again.last));
 }
 
@@ -74,10 +74,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                 memcpy(exact, data, size);
                 /* The copy has no terminating NUL, so ASan detects a read past the end. */
                 if (ip_parse_n(&ip, exact, size) == 0)
-                        require(memchr(exact, '\0', size) == NULL);
+                        require(memchr(exact, '\0', size) == nullptr);
                 check_literal(text);
                 check_range(text);
-                if (ip_prefix_parse(&p, text, NULL) == 0)
+                if (ip_prefix_parse(&p, text, nullptr) == 0)
                         require(ip_prefix_has(&p, &p.ip) && p.len <= ip_bits(&p.ip));
         }
         free(text);

@@ -61,7 +61,7 @@ static void fixture_init(struct fixture *f)
                 f->state.lists[k] = (struct webhook_object_list){ f->v[k], 0, true };
         for (size_t i = 0; i < ARRAY_LEN(stored); i++) {
                 struct webhook_object_list *list = &f->state.lists[stored[i].kind];
-                cJSON *json = NULL;
+                cJSON *json = nullptr;
 
                 require(json_parse(&json, stored[i].json, strlen(stored[i].json)) == 0 &&
                         stored[i].decode(&f->all[i], json) == 0);
@@ -81,14 +81,14 @@ static void fixture_fini(struct fixture *f)
 static char *run_admission(
         const struct webhook_snapshot *state, const char *path, const char *body, size_t len)
 {
-        CLEANUP(webhook_review_freep) struct webhook_review *review = NULL;
+        CLEANUP(webhook_review_freep) struct webhook_review *review = nullptr;
         struct buf out = BUF_INIT;
         struct err e = { 0 };
         int r = webhook_review_new(&review, path, body, len, &e);
 
         if (r < 0) {
                 require(e.text[0] != '\0' && !review);
-                return NULL;
+                return nullptr;
         }
         require(webhook_review_required_kinds(review) < 1u << WEBHOOK_N_KINDS);
         webhook_review_respond(review, state, &out);
@@ -98,8 +98,8 @@ static char *run_admission(
 
 static void check_response(const char *text)
 {
-        cJSON *tree = NULL;
-        const cJSON *response = NULL, *allowed;
+        cJSON *tree = nullptr;
+        const cJSON *response = nullptr, *allowed;
 
         require(json_parse(&tree, text, strlen(text)) == 0 && json_obj(tree, "response", &response) == 0);
         allowed = cJSON_GetObjectItemCaseSensitive(response, "allowed");
@@ -134,7 +134,7 @@ static void check_conversion(const char *body, size_t len)
         struct buf out = BUF_INIT;
         struct err e = { 0 };
         int r = convert_review(&out, body, len, &e);
-        cJSON *tree = NULL;
+        cJSON *tree = nullptr;
 
         require(r == 0 || e.text[0] != '\0');
         if (r == 0)

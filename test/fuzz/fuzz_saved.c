@@ -30,7 +30,7 @@ static void write_back(struct state_file_writer *w, const struct state_file *s)
                 const struct state_file_vip *v = &s->vips[i];
 
                 for (size_t k = 0; k < v->n_services; k++) {
-                        char *name = strdup(v->services[k]), *slash = name ? strchr(name, '/') : NULL;
+                        char *name = strdup(v->services[k]), *slash = name ? strchr(name, '/') : nullptr;
 
                         if (!slash)
                                 abort();
@@ -46,10 +46,10 @@ static void write_back(struct state_file_writer *w, const struct state_file *s)
 static void check_round_trip(const struct state_file *s)
 {
         struct state_file_writer w = { .n = 0 }, twice = { .n = 0 };
-        struct state_file *again = NULL;
+        struct state_file *again = nullptr;
 
         write_back(&w, s);
-        if (!buf_ok(&w.out) || state_file_parse(&again, buf_str(&w.out), w.out.len, NULL) < 0)
+        if (!buf_ok(&w.out) || state_file_parse(&again, buf_str(&w.out), w.out.len, nullptr) < 0)
                 abort();
         write_back(&twice, again);
         if (strcmp(buf_str(&w.out), buf_str(&twice.out)) != 0)
@@ -62,7 +62,7 @@ static void check_round_trip(const struct state_file *s)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
         char *exact = malloc(size + 9), sum[10];
-        struct state_file *s = NULL;
+        struct state_file *s = nullptr;
         struct err e = { 0 };
 
         if (!exact)

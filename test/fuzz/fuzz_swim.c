@@ -38,7 +38,7 @@ static void on_event(void *ctx, const struct swim_event *ev)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-        CLEANUP(swim_freep) struct swim *s = NULL;
+        CLEANUP(swim_freep) struct swim *s = nullptr;
         static const char *const watched[] = { "node-b" };
         const struct swim_addr at = { .ip = { IP_V4, { 10, 0, 0, 1 } }, .port = 7946 };
         const struct swim_addr from = { .ip = { IP_V4, { 10, 0, 0, 2 } }, .port = 7946 };

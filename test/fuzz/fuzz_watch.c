@@ -34,7 +34,7 @@ static uint64_t hash_bytes(uint64_t h, const void *bytes, size_t len)
 static void check_pruned(const char *bytes, size_t len, bool is_valid)
 {
         CLEANUP(buf_fini) struct buf once = BUF_INIT, twice = BUF_INIT;
-        CLEANUP(json_deletep) cJSON *tree = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
         const struct json_mask *mask =
                 field_mask_of(len % 2 ? &resource_services : &resource_endpoint_slices);
 
@@ -51,7 +51,7 @@ static void check_pruned(const char *bytes, size_t len, bool is_valid)
 static int on_object(void *ctx, const char *bytes, size_t len, bool truncated)
 {
         struct run_result *result = ctx;
-        cJSON *tree = NULL;
+        cJSON *tree = nullptr;
         struct peek p;
         char *printed;
 
@@ -115,7 +115,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         mode = data[0] & 1 ? STREAM_WATCH : STREAM_LIST;
         rng.state = data[0] >> 1;
         at_once.max = chunked.max = 1 + (size_t)data[1] * 16;
-        run(&at_once, mode, data + 2, size - 2, NULL);
+        run(&at_once, mode, data + 2, size - 2, nullptr);
         run(&chunked, mode, data + 2, size - 2, &rng);
         if (at_once.n != chunked.n || at_once.hash != chunked.hash ||
                 at_once.feed_result != chunked.feed_result || at_once.end_result != chunked.end_result)

@@ -10,7 +10,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void check_json_round_trip(const cJSON *tree)
 {
-        cJSON *again = NULL;
+        cJSON *again = nullptr;
         char *text = cJSON_PrintUnformatted(tree);
 
         if (!text || json_parse(&again, text, strlen(text)) < 0 || !cJSON_Compare(tree, again, true))
@@ -22,7 +22,7 @@ static void check_json_round_trip(const cJSON *tree)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
         char *exact = malloc(size ? size : 1);
-        cJSON *one = NULL, *all = NULL;
+        cJSON *one = nullptr, *all = nullptr;
         struct err e = { 0 };
         int r;
 
@@ -30,9 +30,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                 return 0;
         memcpy(exact, data, size);
         r = yaml_parse(&one, exact, size, &e);
-        if (r < 0 ? one != NULL || e.text[0] == '\0' : one == NULL)
+        if (r < 0 ? one != nullptr || e.text[0] == '\0' : one == nullptr)
                 abort();
-        r = yaml_parse_all(&all, exact, size, NULL);
+        r = yaml_parse_all(&all, exact, size, nullptr);
         if (one && r < 0)
                 /* Input that parses as a single document must also parse as a multi-document stream. */
                 abort();

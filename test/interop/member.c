@@ -144,7 +144,7 @@ static int parse_addr(struct swim_addr *ret, char *text)
                 ip++;
                 colon[-1] = '\0';
         }
-        ret->port = (uint16_t)strtoul(colon + 1, NULL, 10);
+        ret->port = (uint16_t)strtoul(colon + 1, nullptr, 10);
         return ip_parse(&ret->ip, ip);
 }
 
@@ -258,8 +258,8 @@ static void run_command(struct program *p, char *line)
 static void stop(struct program *p)
 {
         if (!uv_is_closing((uv_handle_t *)&p->in))
-                uv_close((uv_handle_t *)&p->in, NULL);
-        memberlist_close(p->ml, NULL, NULL);
+                uv_close((uv_handle_t *)&p->in, nullptr);
+        memberlist_close(p->ml, nullptr, nullptr);
 }
 
 static void on_alloc(uv_handle_t *h, size_t suggested, uv_buf_t *ret)
@@ -323,7 +323,7 @@ static int parse_args(struct program *p, int argc, char **argv, const char **ret
                 else if (strncmp(argv[i], "--addr", n) == 0 && ip_parse(&p->conf.bind, value) < 0)
                         return -EINVAL;
                 else if (strncmp(argv[i], "--port", n) == 0)
-                        p->conf.port = (uint16_t)strtoul(value, NULL, 10);
+                        p->conf.port = (uint16_t)strtoul(value, nullptr, 10);
                 else if (strncmp(argv[i], "--label", n) == 0)
                         p->conf.label = value;
                 else if (strncmp(argv[i], "--meta", n) == 0)

@@ -93,5 +93,5 @@ int main(int argc, char **argv)
                 return 1;
         puts("ready");
         (void)fflush(stdout);
-        return pcap_loop(handle, -1, is_v6 ? on_ndp : on_arp, NULL) < 0;
+        return pcap_loop(handle, -1, is_v6 ? on_ndp : on_arp, nullptr) < 0;
 }

@@ -85,7 +85,7 @@ struct target {
         size_t n_responders;
         /* The MAC that the address resolves to, and the first other MAC that answered the current request. */
         const struct responder *owner, *challenger;
-        /* The owner before the last move, until it announces the address; or NULL. */
+        /* The owner before the last move, until it announces the address; or nullptr. */
         const struct responder *old_owner;
         bool owner_replied; /* The owner has answered the current request. */
         uint64_t moves, last_move_at;
@@ -123,7 +123,7 @@ static struct addr addr_parse(const char *text)
         struct addr a = { 0 };
 
         (void)snprintf(a.text, sizeof(a.text), "%s", text);
-        a.v6 = strchr(text, ':') != NULL;
+        a.v6 = strchr(text, ':') != nullptr;
         if (inet_pton(a.v6 ? AF_INET6 : AF_INET, text, a.b) != 1) {
                 fprintf(stderr, "probe: '%s' is no address\n", text);
                 exit(2);
@@ -226,7 +226,7 @@ static void finish_request(struct target *t)
                 t->old_owner = t->owner;
                 t->owner = t->challenger;
         }
-        t->challenger = NULL;
+        t->challenger = nullptr;
         t->owner_replied = false;
 }
 
@@ -252,7 +252,7 @@ static struct target *find(bool v6, const uint8_t *b)
         for (size_t i = 0; i < n_targets; i++)
                 if (targets[i].addr.v6 == v6 && memcmp(targets[i].addr.b, b, v6 ? 16 : 4) == 0)
                         return &targets[i];
-        return NULL;
+        return nullptr;
 }
 
 static void record_responder(struct target *t, const uint8_t *mac, bool unsolicited, uint64_t at)
@@ -272,7 +272,7 @@ static void record_responder(struct target *t, const uint8_t *mac, bool unsolici
         if (unsolicited) {
                 r->announcements++;
                 if (r == t->old_owner)
-                        t->old_owner = NULL;
+                        t->old_owner = nullptr;
                 return;
         }
         r->replies++;
@@ -353,7 +353,7 @@ static uint64_t receive_time(struct msghdr *m)
 }
 
 /* Reads one frame if any arrives before @until. Returns true if the frame is a solicited reply for @only, or
- * for any target if @only is NULL. */
+ * for any target if @only is nullptr. */
 static bool receive_frame(uint64_t until, const struct target *only)
 {
         struct pollfd p = { .fd = fd, .events = POLLIN };
@@ -369,16 +369,16 @@ static bool receive_frame(uint64_t until, const struct target *only)
                 .msg_iovlen = 1,
                 .msg_control = room,
                 .msg_controllen = sizeof(room) };
-        struct target *t = NULL;
+        struct target *t = nullptr;
         bool unsolicited = false;
-        const uint8_t *mac = NULL;
+        const uint8_t *mac = nullptr;
         ssize_t n;
 
         if (now < until) {
                 wait.tv_sec = (time_t)((until - now) / 1000000000u);
                 wait.tv_nsec = (long)((until - now) % 1000000000u);
         }
-        if (ppoll(&p, 1, &wait, NULL) <= 0)
+        if (ppoll(&p, 1, &wait, nullptr) <= 0)
                 return false;
         n = recvmsg(fd, &m, MSG_DONTWAIT);
         if (n < 42 || from.sll_pkttype == PACKET_OUTGOING)
@@ -519,7 +519,7 @@ static int watch(double total_ms, double every_ms)
                                 send_request(&targets[i]);
                         due = now_ns() + step;
                 }
-                (void)receive_frame(due < end ? due : end, NULL);
+                (void)receive_frame(due < end ? due : end, nullptr);
         }
         for (size_t i = 0; i < n_targets; i++) {
                 /* A silence that lasts until the end of the run counts too. */
@@ -547,14 +547,14 @@ static int load(double total_ms, double rate)
                         due += gap;
                         sent++;
                 }
-                while (receive_frame(0, NULL))
+                while (receive_frame(0, nullptr))
                         ;
                 if (now_ns() + 200000u < due)
-                        (void)receive_frame(due, NULL);
+                        (void)receive_frame(due, nullptr);
         }
         end = now_ns() + 500000000u;
         while (now_ns() < end)
-                (void)receive_frame(end, NULL);
+                (void)receive_frame(end, nullptr);
         for (size_t i = 0; i < n_targets; i++) {
                 answered += targets[i].answered;
                 silent += targets[i].answered == 0;
@@ -582,10 +582,10 @@ int main(int argc, char **argv)
         (void)signal(SIGTERM, on_term);
         start_ns = now_ns();
         if (strcmp(argv[1], "ratio") == 0 && n_targets == 2)
-                return compare_latency((unsigned)strtoul(argv[3], NULL, 10));
+                return compare_latency((unsigned)strtoul(argv[3], nullptr, 10));
         if (strcmp(argv[1], "watch") == 0)
-                return watch(strtod(argv[3], NULL), strtod(argv[4], NULL));
+                return watch(strtod(argv[3], nullptr), strtod(argv[4], nullptr));
         if (strcmp(argv[1], "load") == 0)
-                return load(strtod(argv[3], NULL), strtod(argv[4], NULL));
+                return load(strtod(argv[3], nullptr), strtod(argv[4], nullptr));
         return 2;
 }

@@ -148,14 +148,14 @@ static bool other_threads_busy(void)
                 const char *state;
                 FILE *f;
 
-                if (e->d_name[0] == '.' || strtol(e->d_name, NULL, 10) == own_tid)
+                if (e->d_name[0] == '.' || strtol(e->d_name, nullptr, 10) == own_tid)
                         continue;
                 (void)snprintf(path, sizeof(path), "/proc/self/task/%s/stat", e->d_name);
                 f = fopen(path, "re");
                 if (!f)
                         continue;
                 /* The line has the form "12 (name) S ...". */
-                state = fgets(line, sizeof(line), f) ? strrchr(line, ')') : NULL;
+                state = fgets(line, sizeof(line), f) ? strrchr(line, ')') : nullptr;
                 found = state && (state[2] == 'R' || state[2] == 'D');
                 (void)fclose(f);
         }
@@ -209,7 +209,7 @@ int epoll_pwait(int fd, struct epoll_event *events, int max, int timeout_ms, con
 
 int epoll_wait(int fd, struct epoll_event *events, int max, int timeout_ms)
 {
-        return epoll_pwait(fd, events, max, timeout_ms, NULL);
+        return epoll_pwait(fd, events, max, timeout_ms, nullptr);
 }
 
 struct poll_args {
@@ -222,7 +222,7 @@ static int wait_poll(void *ctx, int timeout_ms)
         const struct poll_args *a = ctx;
         struct timespec t = { .tv_sec = timeout_ms / 1000, .tv_nsec = timeout_ms % 1000 * (NS_PER_S / 1000) };
 
-        return (int)syscall(CALL_PPOLL, a->fds, a->n, timeout_ms < 0 ? NULL : &t, NULL, 0);
+        return (int)syscall(CALL_PPOLL, a->fds, a->n, timeout_ms < 0 ? nullptr : &t, nullptr, 0);
 }
 
 int poll(struct pollfd *fds, nfds_t n, int timeout_ms)
@@ -262,7 +262,7 @@ int gettimeofday32(struct time32 *t, void *zone UNUSED)
 
 int32_t time32(int32_t *t)
 {
-        int32_t now = (int32_t)time(NULL);
+        int32_t now = (int32_t)time(nullptr);
 
         if (t)
                 *t = now;

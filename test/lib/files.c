@@ -51,13 +51,13 @@ cJSON *files_read_manifests(void)
 {
         static char text[1 << 20];
         FILE *f = fopen("manifests/metallb.yaml", "re"); /* Tests run in the root of the source tree. */
-        cJSON *objects = NULL;
+        cJSON *objects = nullptr;
         size_t n;
 
         ck_assert_ptr_nonnull(f);
         n = fread(text, 1, sizeof(text), f);
         ck_assert_int_eq(fclose(f), 0);
-        ck_assert_int_eq(yaml_parse_all(&objects, text, n, NULL), 0);
+        ck_assert_int_eq(yaml_parse_all(&objects, text, n, nullptr), 0);
         return objects;
 }
 

@@ -15,7 +15,7 @@ void http_handler_on_closed(void *ctx)
         struct http_handler *h = ctx;
 
         h->n_closed++;
-        h->s = NULL;
+        h->s = nullptr;
 }
 
 static void remove_pending(struct http_handler *h, struct http_server_request *r)
@@ -37,7 +37,7 @@ void http_handler_on_request(void *ctx, struct http_server_request *r)
         size_t len;
 
         h->n_requests++;
-        ck_assert(http_server_user_data(r) == NULL);
+        ck_assert(http_server_user_data(r) == nullptr);
         http_server_set_user_data(r, h);
         if (h->close_in_request)
                 http_server_close(h->s, http_handler_on_closed, h);
@@ -121,11 +121,11 @@ void http_handler_stop(struct http_handler *h)
 
 double http_handler_counter(struct http_handler *h, const char *family, const char *label, const char *value)
 {
-        const char *labels[] = { label, NULL };
+        const char *labels[] = { label, nullptr };
         struct metrics_family *f =
-                metrics_family(h->reg, METRIC_COUNTER, family, "", label ? labels : NULL, NULL, 0);
+                metrics_family(h->reg, METRIC_COUNTER, family, "", label ? labels : nullptr, nullptr, 0);
 
-        return series_value(metrics_series(f, label ? (const char *const[]){ value, NULL } : NULL));
+        return series_value(metrics_series(f, label ? (const char *const[]){ value, nullptr } : nullptr));
 }
 
 double http_handler_dropped(struct http_handler *h, const char *reason)
@@ -161,7 +161,7 @@ void http_handler_start_tls(struct http_handler *h, struct http_server_conf conf
 void http_handler_read_big(
         struct http_handler *h, struct tcp_client *c, const char *request, size_t iterations)
 {
-        CLEANUP(freep) char *got = NULL;
+        CLEANUP(freep) char *got = nullptr;
         int size = 65536;
 
         (void)setsockopt(c->fd, SOL_SOCKET, SO_RCVBUF, &size, sizeof(size));

@@ -43,7 +43,7 @@ void http_handler_on_closed(void *ctx);
 bool http_handler_one_pending(void *ctx);
 bool http_handler_one_aborted(void *ctx);
 
-/* Returns the value of one of the server's counters. @label is NULL for a counter without labels. */
+/* Returns the value of one of the server's counters. @label is nullptr for a counter without labels. */
 double http_handler_counter(struct http_handler *h, const char *family, const char *label, const char *value);
 double http_handler_dropped(struct http_handler *h, const char *reason);
 

@@ -28,13 +28,13 @@ EVP_PKEY *__wrap_EVP_PKEY_Q_keygen(OSSL_LIB_CTX *lib, const char *query, const c
         va_end(ap);
         if (!key || atomic_load(&real_keygen) || bits != BITS)
                 return __real_EVP_PKEY_Q_keygen(lib, query, type, bits);
-        return EVP_PKEY_up_ref(key) == 1 ? key : NULL;
+        return EVP_PKEY_up_ref(key) == 1 ? key : nullptr;
 }
 
 void keys_pregenerate(void)
 {
         for (size_t i = 0; i < N_KEYS; i++)
-                keys[i] = __real_EVP_PKEY_Q_keygen(NULL, NULL, "RSA", (size_t)BITS);
+                keys[i] = __real_EVP_PKEY_Q_keygen(nullptr, nullptr, "RSA", (size_t)BITS);
 }
 
 void keys_set_real_keygen(bool enable)
@@ -46,6 +46,6 @@ void keys_free(void)
 {
         for (size_t i = 0; i < N_KEYS; i++) {
                 EVP_PKEY_free(keys[i]);
-                keys[i] = NULL;
+                keys[i] = nullptr;
         }
 }

@@ -17,7 +17,7 @@ struct ip literal_ip(const char *text)
 
 cJSON *literal_json(const char *text)
 {
-        cJSON *tree = NULL;
+        cJSON *tree = nullptr;
 
         ck_assert_msg(json_parse(&tree, text, strlen(text)) == 0, "invalid JSON in the test: %s", text);
         return tree;
@@ -34,6 +34,6 @@ int literal_args(char *argv[static LITERAL_ARGS_MAX], char *line)
                 if (*line != '\0')
                         *line++ = '\0';
         }
-        argv[argc] = NULL;
+        argv[argc] = nullptr;
         return argc;
 }

@@ -149,7 +149,7 @@ void tcp_client_send_text(struct tcp_client *c, const char *text)
 /* Returns the length of the first response in c->in, or 0 if that response is incomplete. */
 static size_t response_len(const struct tcp_client *c, bool head)
 {
-        const char *end = c->in.len > 0 ? memmem(c->in.p, c->in.len, "\r\n\r\n", 4) : NULL, *length;
+        const char *end = c->in.len > 0 ? memmem(c->in.p, c->in.len, "\r\n\r\n", 4) : nullptr, *length;
         size_t n;
 
         if (!end)
@@ -157,7 +157,7 @@ static size_t response_len(const struct tcp_client *c, bool head)
         n = (size_t)(end - c->in.p) + 4;
         length = memmem(c->in.p, n, "Content-Length: ", 16);
         if (length && !head)
-                n += strtoul(length + 16, NULL, 10);
+                n += strtoul(length + 16, nullptr, 10);
         return c->in.len >= n ? n : 0;
 }
 
@@ -172,7 +172,7 @@ char *tcp_client_read_response(struct tcp_client *c, bool head)
                 tcp_client_poll(c);
         }
         if (n == 0)
-                return NULL;
+                return nullptr;
         text = malloc(n + 1);
         ck_assert_ptr_nonnull(text);
         memcpy(text, c->in.p, n);
@@ -184,13 +184,13 @@ char *tcp_client_read_response(struct tcp_client *c, bool head)
 
 void tcp_client_expect(struct tcp_client *c, const char *text, int status, const char *body)
 {
-        CLEANUP(freep) char *got = NULL;
+        CLEANUP(freep) char *got = nullptr;
         char start[32];
 
         if (text)
                 tcp_client_send_text(c, text);
         got = tcp_client_read_response(c, !text || strncmp(text, "HEAD ", 5) == 0);
-        ck_assert_msg(got != NULL, "closed without a response to: %s", text ? text : "HEAD");
+        ck_assert_msg(got != nullptr, "closed without a response to: %s", text ? text : "HEAD");
         (void)snprintf(start, sizeof(start), "HTTP/1.1 %d ", status);
         ck_assert_msg(strncmp(got, start, strlen(start)) == 0, "want %d, got: %.300s", status, got);
         if (body)
@@ -210,7 +210,7 @@ void tcp_client_wait_closed(struct tcp_client *c)
 void tcp_client_close(struct tcp_client *c)
 {
         SSL_free(c->ssl);
-        c->ssl = NULL;
+        c->ssl = nullptr;
         if (c->fd >= 0)
                 (void)close(c->fd);
         c->fd = -1;

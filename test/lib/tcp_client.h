@@ -27,11 +27,11 @@ bool tcp_client_handshake(struct tcp_client *c, const struct tcp_client_tls *tls
 void tcp_client_send(struct tcp_client *c, const char *bytes, size_t len);
 void tcp_client_send_text(struct tcp_client *c, const char *text);
 /* Runs the loop until a complete response has arrived, according to its Content-Length. If @head is true, no
- * body is expected. Returns the response as a NUL-terminated string that the caller frees, or NULL if the
+ * body is expected. Returns the response as a NUL-terminated string that the caller frees, or nullptr if the
  * connection ended first. */
 char *tcp_client_read_response(struct tcp_client *c, bool head);
-/* Sends @text and asserts that the response starts with "HTTP/1.1 <status>" and has exactly @body (NULL
- * accepts any body). A NULL @text means that a HEAD request has already been sent. */
+/* Sends @text and asserts that the response starts with "HTTP/1.1 <status>" and has exactly @body (nullptr
+ * accepts any body). A nullptr @text means that a HEAD request has already been sent. */
 void tcp_client_expect(struct tcp_client *c, const char *text, int status, const char *body);
 /* Runs the loop until the server has closed the connection. */
 void tcp_client_wait_closed(struct tcp_client *c);

@@ -57,7 +57,7 @@ static bool select_case(const char *wanted)
                 tests = tests->next;
         if (!tests)
                 return false;
-        tests->next = NULL;
+        tests->next = nullptr;
         if (wanted[len] == '\0')
                 return true;
         row = strtol(wanted + len + 1, &end, 10);
@@ -130,7 +130,7 @@ unsigned unit_count_log_lines(FILE *log, const char *text)
 
         rewind(log);
         while (fgets(line, sizeof(line), log))
-                n += strstr(line, text) != NULL;
+                n += strstr(line, text) != nullptr;
         return n;
 }
 

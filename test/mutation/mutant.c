@@ -33,10 +33,10 @@ static int run_case(char *program, char *request, FILE *replies)
         mutant_active = (unsigned)strtoul(request, &rest, 10);
         ms = strtol(rest, &rest, 10);
         argv[1] = strtok_r(rest, " \n", &rest);
-        argv[2] = strtok_r(NULL, " \n", &rest);
+        argv[2] = strtok_r(nullptr, " \n", &rest);
         (void)setenv("CASE", argv[1], 1);
         (void)setitimer(
-                ITIMER_PROF, &(struct itimerval){ .it_value = { ms / 1000, ms % 1000 * 1000 } }, NULL);
+                ITIMER_PROF, &(struct itimerval){ .it_value = { ms / 1000, ms % 1000 * 1000 } }, nullptr);
         status = __real_main(argv[2] ? 3 : 1, argv);
         for (unsigned i = 0; mutant_active == MUTANTS_MAX && i < MUTANTS_MAX; i++)
                 if (mutant_reached[i])

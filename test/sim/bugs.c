@@ -35,14 +35,14 @@ enum {
 static const struct {
         const char *name, *invariant;
 } bugs[N_BUGS] = {
-        [NO_REFUTATIONS] = { "mute-refutations", NULL },
-        [IGNORE_ACKS] = { "ignores-acks", NULL },
-        [NO_RETRANSMITS] = { "tell-once", NULL },
-        [NO_MISSES] = { "no-misses", NULL },
-        [ACCEPT_STALE_ALIVE] = { "old-news", NULL },
-        [LEFT_IS_DEAD] = { "left-is-dead", NULL },
-        [NO_SUSPICION] = { "no-suspicion", NULL },
-        [NO_HEALING] = { "no-healing", NULL },
+        [NO_REFUTATIONS] = { "mute-refutations", nullptr },
+        [IGNORE_ACKS] = { "ignores-acks", nullptr },
+        [NO_RETRANSMITS] = { "tell-once", nullptr },
+        [NO_MISSES] = { "no-misses", nullptr },
+        [ACCEPT_STALE_ALIVE] = { "old-news", nullptr },
+        [LEFT_IS_DEAD] = { "left-is-dead", nullptr },
+        [NO_SUSPICION] = { "no-suspicion", nullptr },
+        [NO_HEALING] = { "no-healing", nullptr },
         [KEEPS_ANSWERING] = { "failover-keeps-answering", "single owner" },
         [SLOW_TAKEOVER] = { "failover-slow-takeover", "answered" },
         [ENDLESS_GRACE] = { "event-endless-grace", "no idle wait" },
@@ -58,7 +58,7 @@ static unsigned injected;
 
 const char *sim_fault_name(size_t i)
 {
-        return i + 1 < N_BUGS ? bugs[i + 1].name : NULL;
+        return i + 1 < N_BUGS ? bugs[i + 1].name : nullptr;
 }
 
 const char *sim_fault_invariant(void)

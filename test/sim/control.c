@@ -283,7 +283,7 @@ const char *sim_control_find_node(void *member, size_t index UNUSED, const uint8
         const bool is_resolved = m->synced && k < cluster->n && sim_lan_has_address(cluster, k) &&
                 sim_lan_connects(cluster, m->k, k);
 
-        return is_resolved && !has_speaker(m, k) ? cluster->s->nodes[k].name : NULL;
+        return is_resolved && !has_speaker(m, k) ? cluster->s->nodes[k].name : nullptr;
 }
 
 static void finish_pod_reads(struct sim_failover_member *m, uint64_t now_ms)

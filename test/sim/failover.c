@@ -205,7 +205,7 @@ static enum failover_peer_status status_of(const struct swim_member *about)
 static void update_peer(struct sim_failover_member *m, const struct swim_member *about)
 {
         const enum failover_peer_status status = status_of(about);
-        struct node_meta *meta = NULL;
+        struct node_meta *meta = nullptr;
 
         if (about->self)
                 return;
@@ -386,7 +386,7 @@ static void on_stop(void *layer)
         struct sim_failover_member *m = layer;
 
         m->cluster->s->interrupted = true;
-        m->cluster->members[m->k] = NULL;
+        m->cluster->members[m->k] = nullptr;
         m->cluster->nodes[m->k].has_paused = false;
         m->cluster->n_changes++;
         sim_control_stop(m);
@@ -500,7 +500,7 @@ int sim_failover_index(const struct sim_failover *cluster, unsigned k, unsigned 
         const struct sim_failover_member *m = cluster->members[k];
         const struct ip ip = sim_vip_ip(vip);
         const struct desired_vip *v =
-                m && m->set && sim_is_running(cluster->s, k) ? desired_find(m->set, &ip) : NULL;
+                m && m->set && sim_is_running(cluster->s, k) ? desired_find(m->set, &ip) : nullptr;
 
         return v ? (int)(v - m->set->vips) : -1;
 }

@@ -132,7 +132,7 @@ struct sim_failover_member { /* One speaker process. */
         unsigned neighbor; /* The last node that was asked to be a witness. */
 
         /* The control loop. Each deadline is UINT64_MAX if nothing is due. */
-        struct desired *set; /* NULL until the first set is published. */
+        struct desired *set; /* nullptr until the first set is published. */
         struct sim_api view;
         bool synced, joined, converged;
         bool *published; /* For each VIP: this node has been in its candidate list. */
@@ -166,7 +166,7 @@ struct sim_failover {
         unsigned n, n_vips;
         unsigned *rankings; /* See sim_failover_ranking(). */
         struct sim_node_state *nodes; /* One for each host. */
-        struct sim_failover_member **members; /* One for each node; NULL if no speaker runs. */
+        struct sim_failover_member **members; /* One for each node; nullptr if no speaker runs. */
         struct sim_api api;
         bool api_down;
         bool router_down; /* The gateway on the LAN does not answer. The client is not affected. */
@@ -183,7 +183,7 @@ struct sim_failover {
         uint64_t handed_provisionally, won_by_name;
         uint64_t n_conflicts; /* Counts the reports of a foreign host, although there is none. */
         uint64_t n_lost; /* Counts the messages and frames that were lost at random. */
-        uint64_t *sent; /* If not NULL: counts the packets from node a to node b at index a * n + b. */
+        uint64_t *sent; /* If not nullptr: counts the packets from node a to node b at index a * n + b. */
 };
 
 #define SIM_FAILOVER_DEFAULTS \

@@ -54,7 +54,7 @@ static bool lists_itself(const struct sim_failover *cluster, unsigned k, unsigne
 {
         const int index = sim_failover_index(cluster, k, vip);
         const struct candidate_list *list =
-                index < 0 ? NULL : cluster->members[k]->set->vips[index].candidates;
+                index < 0 ? nullptr : cluster->members[k]->set->vips[index].candidates;
 
         for (size_t i = 0; i < candidate_list_count(list); i++)
                 if (strcmp(list->entries[i].node, cluster->s->nodes[k].name) == 0)

@@ -221,7 +221,7 @@ static bool get_reply(const struct sim_failover *cluster, enum sim_link link, un
         if (index < 0)
                 return false;
         proxied = failover_get_proxied(cluster->members[k]->failover, (size_t)index,
-                index_of(cluster, k, link), has_address(cluster, link, k) ? &own : NULL);
+                index_of(cluster, k, link), has_address(cluster, link, k) ? &own : nullptr);
         if (proxied)
                 memcpy(mac, proxied, 6);
         else
@@ -255,7 +255,7 @@ void sim_lan_request(struct sim_failover *cluster, unsigned vip)
                         : -1;
                 const struct failover_request request = { .lan = index_of(cluster, k, SIM_LAN),
                         .lan_mac = mac,
-                        .lan_address = sim_lan_has_address(cluster, k) ? &own : NULL,
+                        .lan_address = sim_lan_has_address(cluster, k) ? &own : nullptr,
                         .sender = client };
 
                 if (index < 0)

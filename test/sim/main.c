@@ -28,23 +28,23 @@ static struct kind { /* A kind of random run. */
         int (*run)(uint64_t seed, unsigned members, bool trace);
         const char *plural, *count_flag, *seed_flag;
         uint64_t count;
-        const char *seed; /* If not NULL: run only this one. */
+        const char *seed; /* If not nullptr: run only this one. */
 } kinds[] = {
-        { sim_run_schedule, "schedules", "--rounds", "--seed", 0, NULL },
+        { sim_run_schedule, "schedules", "--rounds", "--seed", 0, nullptr },
         { sim_failover_run_schedule, "schedules of failover", "--failover-rounds", "--failover-seed", 0,
-                NULL },
-        { sim_failover_run_event, "single events", "--events", "--event-seed", 0, NULL },
+                nullptr },
+        { sim_failover_run_event, "single events", "--events", "--event-seed", 0, nullptr },
         { sim_failover_run_lost_route, "losses of a default route", "--lost-routes", "--route-seed", 0,
-                NULL },
+                nullptr },
         { sim_failover_run_long_outage, "outages of over an hour", "--long-outages", "--long-outage-seed", 0,
-                NULL },
-        { sim_failover_run_brief_refusal, "brief refusals", "--refusals", "--refusal-seed", 0, NULL },
+                nullptr },
+        { sim_failover_run_brief_refusal, "brief refusals", "--refusals", "--refusal-seed", 0, nullptr },
         { sim_failover_run_standby_outage, "outages of a standby", "--standby-outages", "--standby-seed", 0,
-                NULL },
-        { sim_failover_run_freeze, "freezes", "--freezes", "--freeze-seed", 0, NULL },
+                nullptr },
+        { sim_failover_run_freeze, "freezes", "--freezes", "--freeze-seed", 0, nullptr },
         { sim_failover_run_flapping, "flapping links", "--flaps", "--flap-seed", 0, nullptr },
-        { sim_failover_run_revert, "reverts to a snapshot", "--reverts", "--revert-seed", 0, NULL },
-        { sim_failover_run_history, "histories", "--histories", "--history-seed", 0, NULL },
+        { sim_failover_run_revert, "reverts to a snapshot", "--reverts", "--revert-seed", 0, nullptr },
+        { sim_failover_run_history, "histories", "--histories", "--history-seed", 0, nullptr },
 };
 
 static int run(const struct kind *kind)
@@ -52,7 +52,7 @@ static int run(const struct kind *kind)
         uint64_t n_failed = 0;
 
         if (kind->seed)
-                return kind->run(strtoull(kind->seed, NULL, 10), members, trace);
+                return kind->run(strtoull(kind->seed, nullptr, 10), members, trace);
         if (kind->count == 0)
                 return 0;
         for (uint64_t seed = first; seed < first + kind->count; seed++) {
@@ -123,7 +123,7 @@ int main(int argc, char **argv)
 {
         int status = 0;
 
-        setvbuf(stdout, NULL, _IOLBF, 0);
+        setvbuf(stdout, nullptr, _IOLBF, 0);
         for (int i = 1; i < argc; i++) {
                 bool valid;
 

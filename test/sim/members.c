@@ -29,7 +29,7 @@ static unsigned index_of_addr(const struct swim_addr *at)
 
 unsigned sim_member_index(const char *name)
 {
-        return (unsigned)strtoul(name + 1, NULL, 10);
+        return (unsigned)strtoul(name + 1, nullptr, 10);
 }
 
 static void update_wake_time(struct sim *s, struct sim_node *n)
@@ -90,7 +90,7 @@ static void on_stream_ping(
         (void)node; /* The name is not checked, because an address never moves to another member here. */
         (void)timeout_ms;
         if (index_of_addr(to) < o->s->conf.n)
-                sim_send_stream(o->s, SIM_TCP_PING, o->k, index_of_addr(to), seq, NULL, 0);
+                sim_send_stream(o->s, SIM_TCP_PING, o->k, index_of_addr(to), seq, nullptr, 0);
 }
 
 static void record_fast_ping_event(struct sim *s, struct sim_node *n, const struct swim_event *ev)
@@ -211,7 +211,7 @@ static void sim_deliver(struct sim *s, struct sim_node *n, struct sim_packet *p)
                 if (swim_merge(n->swim, p->bytes, p->n, s->now_ms) < 0)
                         abort();
                 break;
-        case SIM_TCP_PING: sim_send_stream(s, SIM_TCP_ACK, p->to, p->from, p->seq, NULL, 0); break;
+        case SIM_TCP_PING: sim_send_stream(s, SIM_TCP_ACK, p->to, p->from, p->seq, nullptr, 0); break;
         case SIM_TCP_ACK: swim_stream_acked(n->swim, p->seq, s->now_ms); break;
         case SIM_FRAME:
                 if (n->layer && s->conf.layer->frame)
@@ -247,7 +247,7 @@ static void arrive(struct sim *s, struct sim_packet *p)
                         free(p);
                         return;
                 }
-                p->next = NULL;
+                p->next = nullptr;
                 *n->inbox_end = p;
                 n->inbox_end = &p->next;
                 return;
@@ -261,7 +261,7 @@ static void sim_drain_inbox(struct sim *s, struct sim_node *n)
 {
         struct sim_packet *p = n->inbox, *next;
 
-        n->inbox = NULL;
+        n->inbox = nullptr;
         n->inbox_end = &n->inbox;
         n->n_inbox = 0;
         for (; p; p = next) {
@@ -365,7 +365,7 @@ void sim_crash(struct sim *s, unsigned k)
                 n->silent_ms = s->now_ms;
         if (n->layer && s->conf.layer->stop)
                 s->conf.layer->stop(n->layer);
-        n->layer = NULL;
+        n->layer = nullptr;
         n->swim = swim_free(n->swim);
         n->paused = false;
         n->disturbed_ms = s->now_ms;
@@ -511,5 +511,5 @@ struct sim *sim_free(struct sim *s)
         free(s->nodes);
         free(s->heap);
         free(s);
-        return NULL;
+        return nullptr;
 }

@@ -48,7 +48,7 @@ static void enqueue_packet(struct sim *s, struct sim_packet *p, uint64_t ms)
 {
         size_t slot = (s->now_ms + MIN(ms, SIM_WHEEL - 1)) % SIM_WHEEL;
 
-        p->next = NULL;
+        p->next = nullptr;
         *s->wheel_end[slot] = p;
         s->wheel_end[slot] = &p->next;
         s->n_in_flight++;

@@ -105,7 +105,7 @@ enum proof_speed { PROOF_NONE, PROOF_UNSURE, PROOF_SLOW, PROOF_AT_ONCE };
 static enum proof_speed proof_by(const struct schedule *r, unsigned vip, unsigned owner)
 {
         const unsigned service = sim_tested_service(&r->cluster, vip);
-        const struct sim_service *s = service == SIM_NOBODY ? NULL : &r->cluster.services[service];
+        const struct sim_service *s = service == SIM_NOBODY ? nullptr : &r->cluster.services[service];
         const unsigned percent = s ? sim_local_percent(s, s->nodes, owner) : 0;
         const bool is_comparable = s && sim_service_is_comparable(s) && percent != DESIRED_ALL_LOCAL;
 

@@ -469,7 +469,7 @@ static void plan_faults(struct schedule *r, uint64_t span_ms)
                         until = at + 30000 + rng_below(&r->rng, 60000);
                         /* Turn off fast pings, so that only joins can merge the cluster. */
                         for (unsigned y = 0; y < r->s->conf.n; y++)
-                                sim_set_fast_ping(r->s, y, NULL, 0);
+                                sim_set_fast_ping(r->s, y, nullptr, 0);
                 }
                 if (f == LEAVE && !permanent)
                         until = MAX(until, at + 2000);

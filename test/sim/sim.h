@@ -41,7 +41,7 @@ struct sim_cut { /* A network partition: members on side A cannot reach the othe
 };
 
 struct sim_node {
-        struct swim *swim; /* NULL: the node is down */
+        struct swim *swim; /* nullptr: the node is down */
         void *layer;
         void *callback_ctx; /* context of the SWIM callbacks in members.c */
         unsigned k, generation;
@@ -135,6 +135,6 @@ void sim_measure_failover_cost(unsigned members, unsigned vips);
  * another, starting at @seed, until @pairs fast-pinged pairs are covered. */
 void sim_measure_false_failovers(unsigned hours, unsigned pairs, unsigned loss, uint64_t seed);
 bool sim_inject_fault(const char *name); /* Injects the named bug. Returns false for an unknown name. */
-const char *sim_fault_name(size_t i); /* NULL after the last name */
-/* Returns the failover invariant that must catch the injected bug, or NULL. */
+const char *sim_fault_name(size_t i); /* nullptr after the last name */
+/* Returns the failover invariant that must catch the injected bug, or nullptr. */
 const char *sim_fault_invariant(void);

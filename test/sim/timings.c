@@ -178,7 +178,7 @@ static void run_benchmark(const struct benchmark *f, unsigned rounds)
                         unsigned x = (unsigned)(2 * i), y = (unsigned)(2 * i + 1);
 
                         ms[n] = measure(s, f->scenario, x, y, &extra_ms[n]);
-                        sim_set_fast_ping(s, y, NULL, 0);
+                        sim_set_fast_ping(s, y, nullptr, 0);
                         n++;
                 }
                 sim_free(s);

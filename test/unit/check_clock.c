@@ -33,7 +33,7 @@ TEST(long_timer_fires_without_real_delay)
 {
         int64_t mono = read_ms(CLOCK_MONOTONIC), wall = read_ms(CLOCK_REALTIME),
                 cpu = read_ms(CLOCK_PROCESS_CPUTIME_ID);
-        time_t day = time(NULL);
+        time_t day = time(nullptr);
         struct timeval tv;
         bool fired = false;
         uv_loop_t loop;
@@ -45,14 +45,14 @@ TEST(long_timer_fires_without_real_delay)
         ck_assert_int_eq(uv_timer_start(&timer, on_timer, LONG_MS + 1, 0), 0);
         (void)uv_run(&loop, UV_RUN_DEFAULT);
         ck_assert(fired);
-        uv_close((uv_handle_t *)&timer, NULL);
+        uv_close((uv_handle_t *)&timer, nullptr);
         fake_finish_loop(&loop);
-        ck_assert_int_eq(gettimeofday(&tv, NULL), 0);
+        ck_assert_int_eq(gettimeofday(&tv, nullptr), 0);
         ck_assert_int_ge(read_ms(CLOCK_MONOTONIC) - mono, LONG_MS);
         ck_assert_int_lt(read_ms(CLOCK_MONOTONIC) - mono, LONG_MS + 1000);
         ck_assert_int_ge(read_ms(CLOCK_REALTIME) - wall, LONG_MS);
-        ck_assert_int_ge(time(NULL) - day, LONG_MS / 1000);
-        ck_assert_int_le(time(NULL) - tv.tv_sec, 1);
+        ck_assert_int_ge(time(nullptr) - day, LONG_MS / 1000);
+        ck_assert_int_le(time(nullptr) - tv.tv_sec, 1);
         ck_assert_int_lt(read_ms(CLOCK_PROCESS_CPUTIME_ID) - cpu, LONG_MS);
 }
 
@@ -89,7 +89,7 @@ static void *reader_thread(void *arg)
                         atomic_fetch_add(&r->n_backwards, 1);
                 last = now;
         }
-        return NULL;
+        return nullptr;
 }
 
 /* Uses more reader threads than CPUs, so that some threads are preempted while reading the clock. */
@@ -100,12 +100,12 @@ TEST(monotonic_clock_never_goes_backwards)
         int64_t end;
 
         for (size_t i = 0; i < ARRAY_LEN(threads); i++)
-                ck_assert_int_eq(pthread_create(&threads[i], NULL, reader_thread, &r), 0);
+                ck_assert_int_eq(pthread_create(&threads[i], nullptr, reader_thread, &r), 0);
         for (end = read_ns() + 300000000 / CLOCK_SLOWDOWN; read_ns() < end;)
                 ;
         atomic_store(&r.stop, true);
         for (size_t i = 0; i < ARRAY_LEN(threads); i++)
-                ck_assert_int_eq(pthread_join(threads[i], NULL), 0);
+                ck_assert_int_eq(pthread_join(threads[i], nullptr), 0);
         ck_assert_uint_eq(atomic_load(&r.n_backwards), 0);
 }
 
@@ -115,7 +115,7 @@ static bool slow_predicate(void *ctx)
 {
         bool fired = *(bool *)ctx;
 
-        (void)poll(NULL, 0, 20);
+        (void)poll(nullptr, 0, 20);
         return fired;
 }
 
@@ -131,7 +131,7 @@ TEST(run_until_does_not_sleep_once_predicate_is_true)
         ck_assert_int_eq(uv_timer_start(&timer, on_timer, 10, 0), 0);
         ck_assert(fake_run_until(&loop, slow_predicate, &fired));
         ck_assert_int_lt(read_ms(CLOCK_MONOTONIC) - start_ms, 1000);
-        uv_close((uv_handle_t *)&timer, NULL);
+        uv_close((uv_handle_t *)&timer, nullptr);
         fake_finish_loop(&loop);
 }
 

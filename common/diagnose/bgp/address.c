@@ -118,21 +118,21 @@ static const char *advise(struct model *m, const struct diagnose_bgp_node *n, co
         case DIAGNOSE_BGP_SESSION_DOWN: return SEE_SESSIONS;
         case DIAGNOSE_BGP_FAMILY_NOT_CARRIED:
                 return "Activate that family for the neighbor on the router, and give the node's interface an address of it";
-        default: return NULL;
+        default: return nullptr;
         }
 }
 
-/* Returns NULL if @entry is NULL. */
+/* Returns nullptr if @entry is nullptr. */
 static const char *describe_invalid(
         struct model *m, enum bgpconf_kind kind, const struct bgpconf_entry *entry)
 {
         if (!entry)
-                return NULL;
+                return nullptr;
         return bounded_printf(m->arena, "%s %s is invalid: %s", bgpconf_resource(kind)->kind,
                 entry->latest->name, entry->error);
 }
 
-/* Names an invalid object that would probably have yielded the route, or returns NULL. */
+/* Names an invalid object that would probably have yielded the route, or returns nullptr. */
 static const char *blame_invalid_object(struct diagnose_context *ctx, const struct diagnose_address_result *a)
 {
         const struct diagnose_bgp_node *best = &a->bgp.nodes[a->bgp.best];
@@ -144,7 +144,7 @@ static const char *blame_invalid_object(struct diagnose_context *ctx, const stru
         if (best->state == DIAGNOSE_BGP_NO_PEER)
                 return describe_invalid(m, BGPCONF_PEERS, m->bgp.first_invalid[BGPCONF_PEERS]);
         if (!is_due_to_adv)
-                return NULL;
+                return nullptr;
         ctx->reason = "NoAdvertisement";
         ctx->fix = "Correct or delete it; " CHANGES_WAIT;
         return describe_invalid(m, BGPCONF_ADVS, a->bgp.invalid_adv);

@@ -16,7 +16,7 @@ void diagnose_bgp_evaluate(struct model *m, struct diagnose_address_result *a);
 void diagnose_bgp_address(struct diagnose_context *ctx, struct diagnose_address_result *a);
 /* Describes what @node does with the IP, such as "announces it to router". a->bgp.nodes must be set. */
 const char *diagnose_bgp_describe_node(struct model *m, const struct diagnose_address_result *a, size_t node);
-/* Names the BGPAdvertisements that give @node a route for @c. Returns NULL if it has none. */
+/* Names the BGPAdvertisements that give @node a route for @c. Returns nullptr if it has none. */
 const char *diagnose_bgp_selecting_advs(struct model *m, const struct model_claim *c, size_t node);
 
 struct diagnose_bgp_route { /* A route that the configuration makes one node send to one peer. */
@@ -36,7 +36,8 @@ void diagnose_bgp_mark_senders(const struct model *m, const struct model_claim *
 
 struct diagnose_bgp_session { /* One BGPPeer on one node. */
         const char *node, *peer, *address;
-        /* NULL if the state is unknown. The report of a speaker that is not alive is out of date, and is not used. */
+        /* nullptr if the state is unknown. The report of a speaker that is not alive is out of date, and is
+         * not used. */
         const struct nodereport_session *report;
         enum diagnose_level level;
         const char *error; /* The last error, or why the state is unknown; "" if there is none. */

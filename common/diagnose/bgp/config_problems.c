@@ -24,7 +24,7 @@ static void check_node_values(struct diagnose_bgp_problems *l, const struct bgpp
 {
         struct model *m = l->model;
         struct diagnose_name_list nodes = { .model = m };
-        const char *cause = NULL;
+        const char *cause = nullptr;
 
         for (size_t node = 0; node < m->tables->n_nodes; node++)
                 for (size_t i = 0; i < m->bgp.nodes[node].n_lacking_peers; i++) {

@@ -16,7 +16,7 @@ void diagnose_bgp_add_problem(struct diagnose_bgp_problems *l, enum diagnose_lev
 
 /* Returns the state of the session of @node with the BGPPeer @peer: DIAGNOSE_BGP_SENT if it is established. */
 enum diagnose_bgp_state diagnose_bgp_session_state(const struct model *m, size_t node, const char *peer);
-/* Returns the session in the node's report, or NULL. */
+/* Returns the session in the node's report, or nullptr. */
 const struct nodereport_session *diagnose_bgp_find_session(
         const struct model *m, size_t node, const char *peer);
 /* Explains a state from diagnose_bgp_session_state() other than DIAGNOSE_BGP_SENT. */

@@ -13,7 +13,7 @@ void diagnose_bgp_add_problem(struct diagnose_bgp_problems *l, enum diagnose_lev
         if (bounded_is_full(l->model->arena))
                 return;
         p = arena_calloc(l->model->arena, 1, sizeof(*p));
-        *p = (struct diagnose_bgp_problem){ level, kind, name, text, NULL };
+        *p = (struct diagnose_bgp_problem){ level, kind, name, text, nullptr };
         *(l->last ? &l->last->next : &l->first) = p;
         l->last = p;
         l->n++;

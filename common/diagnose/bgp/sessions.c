@@ -20,7 +20,7 @@ const struct nodereport_session *diagnose_bgp_find_session(
 {
         const struct nodereport *r = m->speakers[node].report;
 
-        return r ? nodereport_find_session(&r->bgp, peer) : NULL;
+        return r ? nodereport_find_session(&r->bgp, peer) : nullptr;
 }
 
 static bool has_just_started(const struct model *m, const struct model_speaker *s)
@@ -42,7 +42,8 @@ static bool is_expected_back(const struct model *m, size_t node)
         return s->pod && (!s->pod->ready || s->pod->meta.deleting || has_just_started(m, s));
 }
 
-/* @last is the session in the speaker's last report. That report is deleted with the Pod, so it may be NULL. */
+/* @last is the session in the speaker's last report. That report is deleted with the Pod, so it may be
+ * nullptr. */
 static bool router_may_keep_routes(const struct nodereport_session *last)
 {
         if (!last)
@@ -115,7 +116,7 @@ const char *diagnose_bgp_describe_session(const struct model *m, size_t node, co
 
 /* ---- The list of all sessions ---- */
 
-/* Returns the peer with the settings of @node, or else its latest version, or NULL. */
+/* Returns the peer with the settings of @node, or else its latest version, or nullptr. */
 static const struct bgppeer *find_peer(const struct model *m, size_t node, const char *name)
 {
         const struct bgpconf_entry *entry = bgpconf_find(m->bgp.conf, BGPCONF_PEERS, name);
@@ -124,7 +125,7 @@ static const struct bgppeer *find_peer(const struct model *m, size_t node, const
         for (size_t i = 0; i < configured->n_peers; i++)
                 if (strcmp(configured->peers[i]->latest->name, name) == 0)
                         return bgppeer_of(configured->peers[i]->active);
-        return entry ? bgppeer_of(entry->latest) : NULL;
+        return entry ? bgppeer_of(entry->latest) : nullptr;
 }
 
 static const char *configured_address(struct model *m, size_t node, const char *name)
@@ -152,7 +153,7 @@ static enum diagnose_level level_of(const struct model *m, enum diagnose_bgp_sta
 static struct diagnose_bgp_session *new_session(struct model *m, size_t node, const char *peer)
 {
         const struct nodereport_bgp *bgp = model_bgp_report(m, &m->speakers[node]);
-        const struct nodereport_session *report = bgp ? nodereport_find_session(bgp, peer) : NULL;
+        const struct nodereport_session *report = bgp ? nodereport_find_session(bgp, peer) : nullptr;
         struct diagnose_bgp_session *s = arena_calloc(m->arena, 1, sizeof(*s));
 
         *s = (struct diagnose_bgp_session){ .node = m->speakers[node].node,
@@ -181,7 +182,7 @@ static struct str_list peer_names(const struct model *m, size_t node, struct are
 
 const struct diagnose_bgp_session *diagnose_bgp_sessions(struct model *m)
 {
-        struct diagnose_bgp_session head = { .next = NULL }, *last = &head;
+        struct diagnose_bgp_session head = { .next = nullptr }, *last = &head;
 
         for (size_t node = 0; node < m->tables->n_nodes && !bounded_is_full(m->arena); node++) {
                 CLEANUP(arena_freep) struct arena *scratch = arena_new(256);

@@ -92,7 +92,7 @@ const char *diagnose_l2_describe_broadcast(struct model *m, const struct ip *ip)
                                 "%s is the broadcast address of the nodes' subnet %s/%u, so clients there cannot reach it. Remove it from spec.addresses of the pool",
                                 ip_format(ip, text), ip_format(&s->prefix.ip, network), s->prefix.len);
         }
-        return NULL;
+        return nullptr;
 }
 
 static void add_notes(struct diagnose_context *ctx, const struct diagnose_address_result *a)
@@ -110,7 +110,7 @@ static void add_notes(struct diagnose_context *ctx, const struct diagnose_addres
         if (a != ctx->result->addresses)
                 return;
         /* The notes about nodes are about the whole Service, so only its first IP adds them. */
-        ctx->claim = NULL;
+        ctx->claim = nullptr;
         l2_note_unusable_nodes(ctx, a);
         l2_note_slow_failover(ctx, a);
         ctx->claim = a->claim;

@@ -42,7 +42,7 @@ static const char *describe_ineligible(
         }
 }
 
-/* Returns the advice that makes nodes with this status eligible, or NULL. */
+/* Returns the advice that makes nodes with this status eligible, or nullptr. */
 static const char *fix_ineligible(struct model *m, enum eligibility_status status, const struct ip *ip)
 {
         switch (status) {
@@ -52,7 +52,7 @@ static const char *fix_ineligible(struct model *m, enum eligibility_status statu
         case NODE_NOT_COVERED: return "Correct the nodeSelectors of the L2Advertisement";
         case NODE_NO_LOCAL_ENDPOINT:
                 return "Run a Pod on an eligible node, or set externalTrafficPolicy to Cluster";
-        default: return NULL;
+        default: return nullptr;
         }
 }
 
@@ -86,7 +86,7 @@ void l2_note_unusable_nodes(struct diagnose_context *ctx, const struct diagnose_
                 NODE_NO_SPEAKER };
         struct model *m = ctx->model;
         struct diagnose_name_list without_link = { .model = m }, unfit = { .model = m };
-        const char *link = NULL, *fault = NULL;
+        const char *link = nullptr, *fault = nullptr;
 
         for (size_t i = 0; i < ARRAY_LEN(statuses); i++) {
                 struct diagnose_name_list l = nodes_with_status(m, a->l2.election.node_results, statuses[i]);
@@ -181,7 +181,7 @@ const char *diagnose_describe_candidate(struct model *m, const struct diagnose_a
 const char *diagnose_fitness_name(const struct model *m, const struct diagnose_address_result *a, size_t node)
 {
         if (a->l2.election.node_results[node].status > NODE_ELIGIBLE)
-                return NULL;
+                return nullptr;
         if (!m->speakers[node].report || m->speakers[node].is_legacy)
                 return "unknown";
         return fitness_name(link_rank_fitness(m, &a->l2.election, &a->claim->ip, node));
@@ -200,5 +200,5 @@ const char *diagnose_selecting_l2advs(struct model *m, const struct diagnose_add
                 if (selects_service && elect_bit(l2adv->elect.selected_nodes, node))
                         diagnose_add_name(&names, (*l2adv->object)->name);
         }
-        return names.n > 0 ? diagnose_names_text(&names) : NULL;
+        return names.n > 0 ? diagnose_names_text(&names) : nullptr;
 }

@@ -23,7 +23,7 @@ static bool selects_any_node(const struct l2adv *l, const struct announced_list 
 }
 
 /* Returns true if a valid L2Advertisement selects @pool, the Service and at least one of @nodes. If @nodes is
- * NULL, the node selectors are ignored. */
+ * nullptr, the node selectors are ignored. */
 static bool is_advertised(const struct service *s, const struct object *pool,
         const struct announced_list *l2advs, const struct announced_list *nodes)
 {
@@ -38,19 +38,19 @@ static bool is_advertised(const struct service *s, const struct object *pool,
         return false;
 }
 
-/* Returns the pool of @ip if no L2Advertisement announces the IP. Returns NULL if the IP is advertised, or if
- * it is no longer in any pool, which the controller must fix. */
+/* Returns the pool of @ip if no L2Advertisement announces the IP. Returns nullptr if the IP is advertised, or
+ * if it is no longer in any pool, which the controller must fix. */
 static const struct object *find_unadvertised_pool(
         const struct service *s, const struct ip *ip, const struct announced_lists *l)
 {
-        const struct object *found = NULL;
+        const struct object *found = nullptr;
 
         for (size_t i = 0; i < l->pools.n; i++) {
                 if (!announced_pool_has(pool_of(l->pools.v[i]), ip))
                         continue;
                 found = l->pools.v[i];
                 if (is_advertised(s, found, &l->l2advs, &l->nodes))
-                        return NULL;
+                        return nullptr;
         }
         return found;
 }
@@ -90,7 +90,7 @@ bool announced_check_partial(
                                 s->ingress[i].ip);
                         return true;
                 }
-                has_l2adv = is_advertised(s, pool, &l->l2advs, NULL);
+                has_l2adv = is_advertised(s, pool, &l->l2advs, nullptr);
                 ret->reason = has_l2adv ? "NoNode" : "NoAdvertisement";
                 announced_append_message(ret,
                         ", but not %s: no L2Advertisement of pool \"%s\" %sselects this Service%s",
@@ -106,33 +106,33 @@ bool announced_check_partial(
         return false;
 }
 
-/* Returns the pool of @address if no advertisement may cover that pool, otherwise NULL. An invalid
+/* Returns the pool of @address if no advertisement may cover that pool, otherwise nullptr. An invalid
  * L2Advertisement may cover any pool, because running speakers keep its last valid version. */
 static const struct object *find_uncovered_pool(const char *address, const struct announced_lists *l)
 {
-        const struct object *found = NULL;
+        const struct object *found = nullptr;
         struct ip ip;
 
         if (ip_parse(&ip, address) < 0)
-                return NULL;
+                return nullptr;
         for (size_t i = 0; i < l->pools.n; i++) {
                 if (!announced_pool_has(pool_of(l->pools.v[i]), &ip))
                         continue;
                 if (found || pool_of(l->pools.v[i])->error)
-                        return NULL; /* Overlapping and invalid pools need the full diagnosis. */
+                        return nullptr; /* Overlapping and invalid pools need the full diagnosis. */
                 found = l->pools.v[i];
         }
         for (size_t i = 0; found && i < l->l2advs.n; i++)
                 if (l2adv_config_error(l2adv_of(l->l2advs.v[i])) ||
                         l2adv_selects_pool(l2adv_of(l->l2advs.v[i]), found))
-                        return NULL;
-        return found && announced_bgp_may_cover(l, found) ? NULL : found;
+                        return nullptr;
+        return found && announced_bgp_may_cover(l, found) ? nullptr : found;
 }
 
 bool announced_check_uncovered(
         struct announced_result *ret, const struct service *s, const struct announced_lists *l)
 {
-        const struct object *pool = NULL;
+        const struct object *pool = nullptr;
 
         if (s->n_ingress == 0 || !l->pools.known || !l->l2advs.known)
                 return false;
@@ -167,7 +167,7 @@ static size_t find_first_failure(const struct announced_speakers *s, const struc
         return lo;
 }
 
-/* Returns the node in @nodes that the self-test failure applies to, or NULL if the IP has moved since the
+/* Returns the node in @nodes that the self-test failure applies to, or nullptr if the IP has moved since the
  * failure was reported. @nodes are the announcing nodes. */
 static const char *affected_node(
         const struct announced_selftest_failure *failure, const char *const *nodes, size_t n)
@@ -176,7 +176,7 @@ static const char *affected_node(
                 if (failure->node[0] == '\0' ||
                         (strcmp(failure->node, nodes[i]) == 0) == (failure->kind != NODEREPORT_KERNEL))
                         return nodes[i];
-        return NULL;
+        return nullptr;
 }
 
 static bool is_on_subnet(const struct announced_node *n, const struct ip *ip)

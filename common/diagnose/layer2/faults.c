@@ -41,7 +41,7 @@ const char *l2_describe_link_problem(struct model *m, const struct diagnose_addr
         if (down[0] != '\0')
                 return bounded_printf(m->arena, "interface %s of node %s is down", down, name);
         if (link_rank_classify(m, e, &a->claim->ip, node) != LINK_RANK_NO_IFACE)
-                return NULL;
+                return nullptr;
         /* Name all candidates only if none can announce. Legacy speakers report no interfaces. */
         another_may_announce = e->first != SIZE_MAX || has_legacy_candidate(m, e);
         if (another_may_announce)
@@ -71,6 +71,6 @@ const char *l2_fix_fault(struct model *m, const struct diagnose_address_result *
         switch (link_rank_fitness(m, &a->l2.election, &a->claim->ip, node)) {
         case FITNESS_NOT_FORWARDING: return DIAGNOSE_CHECK_PROXY ", IP forwarding and firewall";
         case FITNESS_CUT_OFF: return "Check the node's route and firewall to the control plane";
-        default: return NULL;
+        default: return nullptr;
         }
 }

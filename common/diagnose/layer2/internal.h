@@ -34,10 +34,10 @@ bool l2_check_replies(struct diagnose_context *ctx, const struct diagnose_addres
 
 /* ---- faults.c ---- */
 
-/* Describes the link problem that prevents @node from announcing the IP, or returns NULL. */
+/* Describes the link problem that prevents @node from announcing the IP, or returns nullptr. */
 const char *l2_describe_link_problem(struct model *m, const struct diagnose_address_result *a, size_t node);
-/* Describes the fault that makes @node unfit for the IP, or returns NULL. Being off the IP's subnet is not a
- * fault, because a pool may be routed. */
+/* Describes the fault that makes @node unfit for the IP, or returns nullptr. Being off the IP's subnet is not
+ * a fault, because a pool may be routed. */
 const char *l2_describe_fault(struct model *m, const struct diagnose_address_result *a, size_t node);
 /* Returns the advice for a fault from l2_describe_fault(). */
 const char *l2_fix_fault(struct model *m, const struct diagnose_address_result *a, size_t node);
@@ -54,5 +54,5 @@ void l2_note_slow_failover(struct diagnose_context *ctx, const struct diagnose_a
 
 /* ---- members.c ---- */
 
-/* Names the speakers that run but are cut off from the memberlist cluster, or returns NULL. */
+/* Names the speakers that run but are cut off from the memberlist cluster, or returns nullptr. */
 const char *l2_describe_blocked_port(struct model *m);

@@ -21,7 +21,7 @@ struct diagnose_l2adv_input {
         const struct object **nodes; /* In any order. */
         size_t n_nodes;
         bool nodes_known; /* If false, every L2Advertisement is assumed to select at least one node. */
-        /* Provides the interfaces of each node; NULL if they are unknown. */
+        /* Provides the interfaces of each node; nullptr if they are unknown. */
         const struct announced_speakers *speakers;
         /* The controller runs with --speakers=false. Every pool and every valid L2Advertisement is then ok, with
          * the reason PODS_SPEAKERS_DISABLED_REASON. */
@@ -31,7 +31,7 @@ struct diagnose_l2adv_input {
         bool has_bgp_peers; /* Affects only the advice. */
 };
 
-/* Returns the input for the objects in @s. @speakers may be NULL. */
+/* Returns the input for the objects in @s. @speakers may be nullptr. */
 struct diagnose_l2adv_input diagnose_l2adv_input_of(
         const struct snapshot *s, const struct announced_speakers *speakers);
 

@@ -13,10 +13,11 @@ const char *diagnose_l2_condition_reason(const struct model *m, const struct dia
 /* Adds the findings and the announcing node of an IP that has a pool and endpoints. Call diagnose_l2_elect()
  * first. */
 void diagnose_l2_address(struct diagnose_context *ctx, struct diagnose_address_result *a);
-/* Warns that @ip is the broadcast address of a node's subnet, or returns NULL. The string is allocated in m->arena. */
+/* Warns that @ip is the broadcast address of a node's subnet, or returns nullptr. The string is allocated in
+ * m->arena. */
 const char *diagnose_l2_describe_broadcast(struct model *m, const struct ip *ip);
-/* Warns that only interfaces that no L2Advertisement selects are in the subnet of a range of @p, or returns NULL. The
- * string is allocated in m->arena. */
+/* Warns that only interfaces that no L2Advertisement selects are in the subnet of a range of @p, or returns
+ * nullptr. The string is allocated in m->arena. */
 const char *diagnose_l2_describe_unselected(struct model *m, const struct pool *p);
 /* Reports why the Service's spread group has no effect. */
 void diagnose_l2_spread_group(struct diagnose_context *ctx);
@@ -32,7 +33,7 @@ const char *diagnose_describe_candidate(
         struct model *m, const struct diagnose_address_result *a, size_t node);
 
 /* Returns the static name of the fitness of @node for the IP, such as "fit" or "noLink". Returns "unknown" if
- * the node's speaker publishes no report, and NULL if the node is not a candidate. */
+ * the node's speaker publishes no report, and nullptr if the node is not a candidate. */
 const char *diagnose_fitness_name(
         const struct model *m, const struct diagnose_address_result *a, size_t node);
 
@@ -43,7 +44,8 @@ const char *diagnose_describe_selftest(
 
 /* Returns true if the standbys wait for 5 s before they take over from the node of @s, because it has paused. */
 bool diagnose_fails_over_slowly(const struct model *m, const struct model_speaker *s);
-/* Says since when they do and what ends it, or returns NULL if they do not. The string is allocated in m->arena. */
+/* Says since when they do and what ends it, or returns nullptr if they do not. The string is allocated in
+ * m->arena. */
 const char *diagnose_describe_slow_failover(struct model *m, const struct model_speaker *s);
 
 /* Returns true if the report entry @x shows that a host that is not a node uses the IP. */
@@ -57,20 +59,22 @@ bool diagnose_is_unreliable(
  * list Pods cannot look for peers, but peers can still find it. */
 bool diagnose_is_joining(const struct nodereport *r);
 
-/* Returns a running speaker whose node no longer has the address to which memberlist is bound, or NULL. */
+/* Returns a running speaker whose node no longer has the address to which memberlist is bound, or nullptr. */
 const struct model_speaker *diagnose_find_unbound(const struct model *m);
 /* Says what to do about speakers that cannot reach each other: replace such a speaker if there is one, else
  * diagnose_node_ip_problem(), and else @otherwise, which is about the port. The string is @otherwise, or is allocated
  * in m->arena. */
 const char *diagnose_gossip_advice(struct model *m, const char *otherwise);
-/* Explains that another node has the address of an isolated speaker's node, as under Vagrant, or returns NULL. */
+/* Explains that another node has the address of an isolated speaker's node, as under Vagrant, or returns
+ * nullptr. */
 const char *diagnose_duplicate_node_ip(struct model *m);
-/* Explains that another node or a Service has the address of a node that has lost contact with others, or returns NULL. */
+/* Explains that another node or a Service has the address of a node that has lost contact with others, or
+ * returns nullptr. */
 const char *diagnose_node_ip_problem(struct model *m);
 
 /* Detects a live speaker that reaches fewer than half of the other live speakers over memberlist. This
  * happens when its port is blocked, and each part of the partitioned cluster then announces all IPs. Returns
- * "@subject can reach 0 of 2 other speakers ..." in m->arena, or NULL if the speaker is not isolated. */
+ * "@subject can reach 0 of 2 other speakers ..." in m->arena, or nullptr if the speaker is not isolated. */
 const char *diagnose_isolation(struct model *m, const struct model_speaker *s, const char *subject);
 
 /* Message for a split brain. Its arguments are an IP, two nodes that both announce it because they cannot
@@ -84,5 +88,5 @@ const char *diagnose_isolation(struct model *m, const struct model_speaker *s, c
 /* Advice for a pool without an advertisement. Its arguments are diagnose_advertisement_kinds(), the install namespace
  * and the result of spare_pool_advice(). */
 #define DIAGNOSE_CREATE_L2ADV_FORMAT "Create an %s for the pool in namespace %s%s"
-/* Names the L2Advertisements that select both the Service and @node. Returns NULL if there is none. */
+/* Names the L2Advertisements that select both the Service and @node. Returns nullptr if there is none. */
 const char *diagnose_selecting_l2advs(struct model *m, const struct diagnose_address_result *a, size_t node);

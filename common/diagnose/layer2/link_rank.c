@@ -190,7 +190,7 @@ enum fitness link_rank_fitness(
         const struct model *m, const struct model_election *e, const struct ip *ip, size_t node)
 {
         /* The list of a speaker that has exited describes its shutdown, not its node. */
-        const struct nodereport *r = m->speakers[node].is_restarting ? NULL : m->speakers[node].report;
+        const struct nodereport *r = m->speakers[node].is_restarting ? nullptr : m->speakers[node].report;
 
         for (size_t i = 0; r && i < r->n_unfit; i++) {
                 if (!ip_equal(&r->unfit[i].ip, ip))
@@ -255,9 +255,9 @@ static size_t find_owner(const struct model *m, const struct model_election *e,
 void link_rank_reorder(struct model *m, struct model_election *e, struct elect_node_result *node_results,
         const struct ip *ip, const struct model_service *service)
 {
-        CLEANUP(freep) size_t *nodes = NULL; /* The candidates in election order. */
-        CLEANUP(freep) size_t *order = NULL;
-        CLEANUP(freep) struct fitness_candidate *candidates = NULL;
+        CLEANUP(freep) size_t *nodes = nullptr; /* The candidates in election order. */
+        CLEANUP(freep) size_t *order = nullptr;
+        CLEANUP(freep) struct fitness_candidate *candidates = nullptr;
         size_t n = e->result.n_candidates, n_order, owner;
 
         if (e->result.chosen == SIZE_MAX)

@@ -8,8 +8,9 @@
 #include "common/diagnose/model.h"
 #include "common/election/fitness.h"
 
-/* Sets e->allowed_links, which the other functions read. For each node, it says which links of its report the L2Advertisements of
- * e->claims allow. A node's entry is NULL if it has no report, or if none of them selects it. */
+/* Sets e->allowed_links, which the other functions read. For each node, it says which links of its report the
+ * L2Advertisements of e->claims allow. A node's entry is nullptr if it has no report, or if none of them
+ * selects it. */
 void link_rank_find_allowed(const struct model *m, struct arena *arena, struct model_election *e);
 /* Returns the same table for all L2Advertisements of @pool. */
 bool **link_rank_allowed_for_pool(

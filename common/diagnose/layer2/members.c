@@ -13,7 +13,7 @@ const struct model_speaker *diagnose_find_unbound(const struct model *m)
                 if (is_unbound)
                         return s;
         }
-        return NULL;
+        return nullptr;
 }
 
 /* A speaker that has lost only one peer is not cut off: that peer is. */
@@ -22,8 +22,8 @@ static bool is_cut_off(const struct model_speaker *s)
         return s->is_isolated || s->down_votes > s->alive_votes;
 }
 
-/* Names what has the node's address @ip, or returns NULL. `why` reads only one Service, so a range of just that
- * address stands for the others. */
+/* Names what has the node's address @ip, or returns nullptr. `why` reads only one Service, so a range of just
+ * that address stands for the others. */
 static const char *describe_user(struct model *m, const struct ip *ip)
 {
         const struct model_address *address;
@@ -32,7 +32,7 @@ static const char *describe_user(struct model *m, const struct ip *ip)
         if (address)
                 return bounded_printf(m->arena, "Service %s", address->claims->service->key);
         if (!m->snap->lists[SNAP_SERVICE].single_service)
-                return NULL;
+                return nullptr;
         SNAPSHOT_FOREACH (o, m->snap, SNAP_POOL) {
                 for (size_t i = 0; i < pool_of(o)->n_ranges; i++) {
                         const struct ip_range *range = &pool_of(o)->ranges[i];
@@ -42,7 +42,7 @@ static const char *describe_user(struct model *m, const struct ip *ip)
                                 return bounded_printf(m->arena, "Pool %s", o->name);
                 }
         }
-        return NULL;
+        return nullptr;
 }
 
 /* A node that IPVS cuts off may lose the API server too, and then looks like a node that is down. */
@@ -73,7 +73,7 @@ static const char *describe_captured_node_ip(struct model *m)
                                         ip_format(&node_of(o)->addresses[i], text), o->name, o->name);
                 }
         }
-        return NULL;
+        return nullptr;
 }
 
 const char *diagnose_duplicate_node_ip(struct model *m)
@@ -85,7 +85,7 @@ const char *diagnose_duplicate_node_ip(struct model *m)
                         return bounded_printf(m->arena,
                                 "Nodes %s and %s have the same address %s. Give each kubelet its own with --node-ip, and then restart the speakers",
                                 s->node, s->same_node_ip->node, ip_format(&s->node_ip, ip));
-        return NULL;
+        return nullptr;
 }
 
 const char *diagnose_node_ip_problem(struct model *m)
@@ -113,7 +113,7 @@ const char *l2_describe_blocked_port(struct model *m)
                 if (m->speakers[i].is_isolated)
                         diagnose_add_name(&l, m->speakers[i].node);
         if (l.n == 0)
-                return NULL;
+                return nullptr;
         return bounded_printf(m->arena, "the other speakers cannot reach the speaker on %s. %s",
                 diagnose_names_text(&l), diagnose_gossip_advice(m, DIAGNOSE_OPEN_PORT_IF_UP));
 }
@@ -125,13 +125,13 @@ const char *diagnose_isolation(struct model *m, const struct model_speaker *s, c
 
         assert(s->alive); /* n_alive_speakers counts @s, so the subtraction above cannot wrap. */
         if (!r || !r->has_memberlist)
-                return NULL;
+                return nullptr;
         n_reachable = r->state_counts[NODEREPORT_ALIVE] + r->state_counts[NODEREPORT_SUSPECT];
         n_reachable -= n_reachable > 0; /* Do not count the speaker itself. */
         return 2 * n_reachable < others
                 ? bounded_printf(m->arena, "%s can reach %zu of %zu other speakers. %s", subject, n_reachable,
                           others, diagnose_gossip_advice(m, DIAGNOSE_OPEN_PORT))
-                : NULL;
+                : nullptr;
 }
 
 bool diagnose_is_joining(const struct nodereport *r)

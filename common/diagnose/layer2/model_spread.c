@@ -3,7 +3,7 @@
  * clock or logging. */
 #include "common/diagnose/layer2/model_spread.h"
 
-/* Returns why @s keeps spread groups off, or NULL. */
+/* Returns why @s keeps spread groups off, or nullptr. */
 static const char *describe_speaker(struct model *m, const struct model_speaker *s)
 {
         const struct nodereport *r = s->report;
@@ -11,23 +11,23 @@ static const char *describe_speaker(struct model *m, const struct model_speaker 
         if (r && !r->has_memberlist)
                 return "memberlist is disabled. Set the chart value speaker.memberlist.enabled=true";
         if (r ? r->spread != NODEREPORT_SPREAD_OFF || !r->joined : !s->is_legacy)
-                return NULL;
+                return nullptr;
         return bounded_printf(m->arena,
                 "the speaker on %s does not use them. Upgrade it, and do not set --spread-groups=false",
                 s->node);
 }
 
-/* Returns why the first speaker that is @alive, or is not, keeps spread groups off; or NULL. */
+/* Returns why the first speaker that is @alive, or is not, keeps spread groups off; or nullptr. */
 static const char *find_cause(struct model *m, bool alive)
 {
         for (size_t i = 0; i < m->tables->n_nodes; i++) {
                 const char *text =
-                        m->speakers[i].alive == alive ? describe_speaker(m, &m->speakers[i]) : NULL;
+                        m->speakers[i].alive == alive ? describe_speaker(m, &m->speakers[i]) : nullptr;
 
                 if (text)
                         return text;
         }
-        return NULL;
+        return nullptr;
 }
 
 static bool any_speaker_reports(const struct model *m, enum nodereport_spread state)
@@ -52,20 +52,20 @@ const char *model_why_spread_is_off(struct model *m)
         if (cause)
                 return cause;
         if (!any_speaker_reports(m, NODEREPORT_SPREAD_WAITING))
-                return !is_on && expects_reports ? "no running speaker reports that it uses them" : NULL;
+                return !is_on && expects_reports ? "no running speaker reports that it uses them" : nullptr;
         cause = find_cause(m, false);
         if (cause)
                 return cause;
-        return is_on ? NULL
+        return is_on ? nullptr
                      : "a speaker that does not use them ran within the last hour. Upgrade it, or wait";
 }
 
-/* Returns the report of @s if that speaker is alive and uses spread groups, otherwise NULL. */
+/* Returns the report of @s if that speaker is alive and uses spread groups, otherwise nullptr. */
 static const struct nodereport *spread_report(const struct model_speaker *s)
 {
         bool uses_groups = s->alive && s->report && s->report->spread == NODEREPORT_SPREAD_ON;
 
-        return uses_groups ? s->report : NULL;
+        return uses_groups ? s->report : nullptr;
 }
 
 static bool groups_use_all_nodes(const struct model *m)
@@ -87,7 +87,7 @@ static bool has_speaker(const struct model *m, const struct model_speaker *s)
                 return true;
         if (s->is_restarting)
                 return true;
-        return m->n_speaker_pods > 0 ? s->pod != NULL : s->state != NULL;
+        return m->n_speaker_pods > 0 ? s->pod != nullptr : s->state != nullptr;
 }
 
 static void count_absent_speakers(struct model *m, const struct nodereport *r)

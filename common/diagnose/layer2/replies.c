@@ -6,7 +6,7 @@
 #include "common/diagnose/layer2/internal.h"
 #include "common/diagnose/layer2/link_rank.h"
 
-/* Returns the speaker whose node has the MAC address, or NULL if it belongs to another host. */
+/* Returns the speaker whose node has the MAC address, or nullptr if it belongs to another host. */
 static const struct model_speaker *find_mac(const struct model *m, const uint8_t mac[static 6])
 {
         for (size_t i = 0; i < m->tables->n_nodes; i++) {
@@ -16,7 +16,7 @@ static const struct model_speaker *find_mac(const struct model *m, const uint8_t
                         if (memcmp(r->links[k].mac, mac, 6) == 0)
                                 return &m->speakers[i];
         }
-        return NULL;
+        return nullptr;
 }
 
 bool diagnose_is_ip_conflict(const struct model *m, const struct nodereport_address *x)
@@ -71,7 +71,7 @@ const char *diagnose_describe_selftest(
                         : "Check that node for another load balancer, strictARP, proxy ARP and a blocked memberlist port (7946 by default)");
 }
 
-/* Describes the foreign host that blocks a node from announcing @ip, or returns NULL. If @announcer is not
+/* Describes the foreign host that blocks a node from announcing @ip, or returns nullptr. If @announcer is not
  * "", only the report of that node is considered. */
 static const char *describe_conflict(struct model *m, const struct ip *ip, const char *announcer)
 {
@@ -87,7 +87,7 @@ static const char *describe_conflict(struct model *m, const struct ip *ip, const
                                 return diagnose_describe_selftest(m, s, x);
                 }
         }
-        return NULL;
+        return nullptr;
 }
 
 /* Returns true if a self-test failure (a missing or wrong reply for an IP that a speaker reported) no longer
@@ -113,12 +113,12 @@ static bool failure_applies(const struct model *m, const struct model_speaker *s
 }
 
 /* Describes the most significant self-test failure for @ip, which @node announces. A reply from a node's
- * kernel ranks first, then an extra reply, a wrong reply and a missing reply. Returns NULL if there is no
+ * kernel ranks first, then an extra reply, a wrong reply and a missing reply. Returns nullptr if there is no
  * failure. */
 static const char *describe_worst_selftest_failure(struct model *m, const struct ip *ip, const char *node)
 {
-        const struct nodereport_address *worst = NULL;
-        const struct model_speaker *by = NULL;
+        const struct nodereport_address *worst = nullptr;
+        const struct model_speaker *by = nullptr;
 
         for (size_t i = 0; i < m->tables->n_nodes; i++) {
                 const struct model_speaker *s = &m->speakers[i];
@@ -136,11 +136,11 @@ static const char *describe_worst_selftest_failure(struct model *m, const struct
                         by = s;
                 }
         }
-        return worst ? diagnose_describe_selftest(m, by, worst) : NULL;
+        return worst ? diagnose_describe_selftest(m, by, worst) : nullptr;
 }
 
 /* Returns another node that announces the IP on the same network segment because it cannot reach the
- * announcer (split brain), or NULL. */
+ * announcer (split brain), or nullptr. */
 static const char *find_conflicting_peer(
         const struct diagnose_context *ctx, const struct diagnose_address_result *a)
 {
@@ -156,7 +156,7 @@ static const char *find_conflicting_peer(
                         link_rank_same_segment(x, by, &a->claim->ip))
                         return x->node;
         }
-        return NULL;
+        return nullptr;
 }
 
 static bool starts_with_address(const char *message, const char *address)

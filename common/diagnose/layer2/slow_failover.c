@@ -14,7 +14,7 @@ const char *diagnose_describe_slow_failover(struct model *m, const struct model_
         char since[32], until[32];
 
         if (!diagnose_fails_over_slowly(m, s))
-                return NULL;
+                return nullptr;
         return bounded_printf(m->arena,
                 "%s paused at %s, as for a snapshot, and since then its IPs fail over only after 5 s. That ends at %s unless it pauses again, or when you restart its speaker",
                 s->node, json_time_format(s->report->slow_since_s, since),

@@ -56,7 +56,7 @@ static void search_node(struct unselected_search *s, const struct model *m, size
                 search_link(s, node, &r->links[i], s->allowed[node] && s->allowed[node][i]);
 }
 
-/* Searches the nodes from @first to before @end. Returns the problem and the fix, or NULL. */
+/* Searches the nodes from @first to before @end. Returns the problem and the fix, or nullptr. */
 static const char *describe(struct model *m, struct unselected_search s, size_t first, size_t end)
 {
         char text[IP_TEXT_MAX];

@@ -19,12 +19,12 @@ const char *condition_ips_format(const struct ip *ips, size_t n, char out[static
         return out;
 }
 
-/* Parses a quoted IP at @p. Returns the text after it, or NULL. */
+/* Parses a quoted IP at @p. Returns the text after it, or nullptr. */
 static const char *parse_quoted(struct ip *ret, const char *p)
 {
         size_t len = *p == '"' ? strcspn(p + 1, "\"") : 0;
 
-        return len > 0 && p[1 + len] == '"' && ip_parse_n(ret, p + 1, len) == 0 ? p + len + 2 : NULL;
+        return len > 0 && p[1 + len] == '"' && ip_parse_n(ret, p + 1, len) == 0 ? p + len + 2 : nullptr;
 }
 
 /* Appends the IPs of the list that begins at @open, if it is well-formed. */
@@ -82,10 +82,10 @@ bool condition_ips_refused_node_ip(const char *message, const struct ip *ip)
 
 bool condition_ips_lacks_family(const char *message)
 {
-        return strstr(message, CONDITION_IPS_ONE_FAMILY) != NULL;
+        return strstr(message, CONDITION_IPS_ONE_FAMILY) != nullptr;
 }
 
 bool condition_ips_names_cool_down(const char *message)
 {
-        return strstr(message, CONDITION_IPS_IN_COOL_DOWN) != NULL;
+        return strstr(message, CONDITION_IPS_IN_COOL_DOWN) != nullptr;
 }

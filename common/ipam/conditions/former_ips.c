@@ -44,7 +44,7 @@ const char *former_ips_format(struct arena *a, const struct former_ips *l)
         char text[IP_TEXT_MAX];
 
         if (l->n == 0)
-                return NULL;
+                return nullptr;
         for (size_t i = 0; i < l->n; i++) {
                 buf_addf(&out, "%s%s", i ? SEPARATOR : "Most recent first: ", ip_format(&l->v[i].ip, text));
                 former_ips_format_note(&out, &l->v[i]);
@@ -113,7 +113,7 @@ const struct former_ip *former_ips_find(const struct former_ips *l, const struct
         for (size_t i = 0; i < l->n; i++)
                 if (ip_equal(&l->v[i].ip, ip))
                         return &l->v[i];
-        return NULL;
+        return nullptr;
 }
 
 const char *former_ips_undo_command(struct arena *a, const char *selection, int64_t lost_s)

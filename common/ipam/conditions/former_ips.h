@@ -40,7 +40,7 @@ struct former_ips {
         size_t n;
 };
 
-/* Returns the message for @l, allocated in @a, or NULL if @l is empty. */
+/* Returns the message for @l, allocated in @a, or nullptr if @l is empty. */
 const char *former_ips_format(struct arena *a, const struct former_ips *l);
 /* Appends what the message says after the IP of @x, which may be nothing. */
 void former_ips_format_note(struct buf *out, const struct former_ip *x);
@@ -48,7 +48,7 @@ void former_ips_format_note(struct buf *out, const struct former_ip *x);
 struct former_ips former_ips_parse(const char *message);
 /* Returns the stored message of @s, or "". */
 const char *former_ips_message(const struct service *s);
-const struct former_ip *former_ips_find(const struct former_ips *l, const struct ip *ip); /* Or NULL. */
+const struct former_ip *former_ips_find(const struct former_ips *l, const struct ip *ip); /* Or nullptr. */
 /* Returns the command that undoes the change at @lost_s, for the Services that @selection names, such as "-A". It is
  * allocated in @a. */
 const char *former_ips_undo_command(struct arena *a, const char *selection, int64_t lost_s);
@@ -57,5 +57,5 @@ static inline bool former_ips_was_taken(const struct former_ip *x)
 {
         return x->cause == FORMER_CONFIGURATION || x->cause == FORMER_SHARING;
 }
-/* Returns one word for programs, such as "configuration", or NULL for FORMER_UNKNOWN. */
+/* Returns one word for programs, such as "configuration", or nullptr for FORMER_UNKNOWN. */
 const char *former_ips_cause_name(enum former_cause cause);

@@ -12,7 +12,7 @@ const char *reclaim_request_format(struct arena *a, const struct ip *ips, size_t
 
 bool reclaim_request_exists(const struct service *s)
 {
-        return condition_get(&s->conditions, RECLAIM_REQUEST_TYPE) != NULL;
+        return condition_get(&s->conditions, RECLAIM_REQUEST_TYPE) != nullptr;
 }
 
 int64_t reclaim_request_time(const struct service *s)

@@ -87,7 +87,7 @@ static void report_assigned(struct plan_builder *b)
 {
         char reasons[IPAM_MESSAGE_MAX], ip[IP_TEXT_MAX];
         struct plan_ip_list_text ips;
-        const struct ip *new_ip = NULL;
+        const struct ip *new_ip = nullptr;
         size_t n_new = 0;
 
         b->p->state = PLAN_ASSIGNED;

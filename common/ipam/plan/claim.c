@@ -125,7 +125,7 @@ void plan_claim_quietly(struct ipam *m, const struct plan_conf *conf, const stru
 
         (void)plan_reclaim_apply(q, s, conf->wall_s); /* plan_service() reports a refusal. */
         n = plan_keeps_nothing(q) ? 0 : plan_ips_to_claim(m, s, q, ips);
-        ipam_claim(m, q, ips, n, now_ms, NULL);
+        ipam_claim(m, q, ips, n, now_ms, nullptr);
 }
 
 void plan_claim_only(

@@ -37,7 +37,7 @@ void plan_add_event(struct plan_builder *b, bool is_warning, const char *reason,
         struct plan *p = b->p;
 
         if (p->n_events < PLAN_EVENTS_MAX)
-                p->events[p->n_events++] = (struct plan_event){ is_warning, reason, message, NULL };
+                p->events[p->n_events++] = (struct plan_event){ is_warning, reason, message, nullptr };
 }
 
 void plan_add_fix_to_last_event(struct plan_builder *b, const char *fix)
@@ -66,7 +66,7 @@ void plan_add_log(struct plan_builder *b, enum plan_level level, const char *eve
         p->logs[p->n_logs] = (struct plan_log){
                 .level = level,
                 .event = event,
-                .op = strcmp(event, "allocationFailed") == 0 ? "allocateIPs" : NULL,
+                .op = strcmp(event, "allocationFailed") == 0 ? "allocateIPs" : nullptr,
                 .reason = reason,
                 .error = error,
                 .msg = msg,
@@ -92,7 +92,7 @@ const char *plan_annotation_typo(struct arena *a, const struct service *s)
 
         return annotation_find_typo(text, ANNOTATION_OF_SERVICE, &s->meta)
                 ? plan_format_message(a, "%s", text)
-                : NULL;
+                : nullptr;
 }
 
 void plan_set_condition(struct plan_builder *b, bool is_true, const char *reason, const char *message)

@@ -7,8 +7,8 @@
 #define NO_POOLS \
         "there is no address pool in the controller's namespace (kubectl get ipaddresspools -A shows all)"
 
-/* Reports a rejection in the condition, an event and the log. If @message is NULL, no event is recorded, as
- * in MetalLB. */
+/* Reports a rejection in the condition, an event and the log. If @message is nullptr, no event is recorded,
+ * as in MetalLB. */
 static void report_rejection(
         struct plan_builder *b, const char *reason, const char *message, const char *detail)
 {
@@ -47,7 +47,7 @@ void plan_report_invalid_request(struct plan_builder *b)
         bool keeps = b->assigned.n > 0;
 
         if (b->q.error == REQUEST_NO_CLUSTER_IPS)
-                report_rejection(b, "NoClusterIPs", NULL, detail);
+                report_rejection(b, "NoClusterIPs", nullptr, detail);
         else if (b->q.error == REQUEST_NOT_ENOUGH_CLUSTER_IPS)
                 report_rejection(b, "NotEnoughClusterIPs",
                         plan_format_message(
@@ -100,14 +100,14 @@ static void report_restore_wait(struct plan_builder *b)
 }
 
 /* Returns the value for plan.blocked_by: the key of a Service whose status is about to lose an address that
- * this Service needs, or NULL. Also returns NULL if the addresses in this Service's status must be rewritten
- * anyway, so that the condition states the rejection. */
+ * this Service needs, or nullptr. Also returns nullptr if the addresses in this Service's status must be
+ * rewritten anyway, so that the condition states the rejection. */
 static const char *pending_release_blocker(const struct plan_builder *b)
 {
         for (size_t i = 0; plan_same_ips(&b->q, &b->assigned) && i < b->rejections.n; i++)
                 if (b->rejections.v[i].reason == IPAM_PENDING_RELEASE)
                         return arena_dup(b->a, b->rejections.v[i].other);
-        return NULL;
+        return nullptr;
 }
 
 /* Keeps the existing condition, because the request may still succeed after the status of the Service in
@@ -115,7 +115,7 @@ static const char *pending_release_blocker(const struct plan_builder *b)
 static void keep_condition(struct plan_builder *b)
 {
         const struct condition *existing = condition_get(&b->s->conditions, PLAN_CONDITION);
-        struct plan_condition *c = existing ? arena_calloc(b->a, 1, sizeof(*c)) : NULL;
+        struct plan_condition *c = existing ? arena_calloc(b->a, 1, sizeof(*c)) : nullptr;
 
         if (c)
                 *c = (struct plan_condition){ existing->status, existing->reason, existing->message };

@@ -65,7 +65,7 @@ static void plan_foreign(struct plan_builder *b, uint64_t now_ms)
         struct plan *p = b->p;
 
         b->q.created_s = INT64_MAX;
-        ipam_claim(b->m, &b->q, NULL, 0, now_ms, NULL);
+        ipam_claim(b->m, &b->q, nullptr, 0, now_ms, nullptr);
         if (b->q.error != REQUEST_OK) {
                 ipam_stop_waiting(b->m, b->q.key);
         } else if (ipam_allocate(b->m, &b->q, now_ms, &b->rejections) == 0) {
@@ -89,7 +89,7 @@ static void plan_not_lb(struct plan_builder *b, uint64_t now_ms)
 
         p->state = PLAN_UNMANAGED;
         p->ingress_differs = b->s->n_ingress > 0;
-        p->record_differs = kv_get(&b->s->meta.annotations, REQUEST_RECORD_ANNOTATION) != NULL;
+        p->record_differs = kv_get(&b->s->meta.annotations, REQUEST_RECORD_ANNOTATION) != nullptr;
         plan_compare_pool(b);
         plan_compare_condition(b);
         p->needs_write = p->ingress_differs || p->pool_differs || p->condition_differs;
@@ -147,7 +147,7 @@ void plan_allocate_only(
                 return;
         ipam_set_wall_clock(m, conf->wall_s);
         plan_claim_quietly(m, conf, in->service, &q, now_ms);
-        (void)ipam_allocate(m, &q, now_ms, NULL);
+        (void)ipam_allocate(m, &q, now_ms, nullptr);
 }
 
 void plan_deleted(struct plan *ret, struct arena *a, struct ipam *m, const char *key, uint64_t now_ms)
@@ -158,8 +158,8 @@ void plan_deleted(struct plan *ret, struct arena *a, struct ipam *m, const char 
         ipam_get_assignment(m, key, &b.assigned);
         if (b.assigned.n > 0)
                 plan_add_log(&b, PLAN_INFO, "serviceDeleted", "", "", "service deleted");
-        ipam_set_external_ips(m, &(struct request){ .key = key }, NULL, 0);
-        ipam_set_foreign_ips(m, key, NULL, 0);
+        ipam_set_external_ips(m, &(struct request){ .key = key }, nullptr, 0);
+        ipam_set_foreign_ips(m, key, nullptr, 0);
         (void)ipam_release(m, key, now_ms);
         *ret = p;
 }

@@ -70,7 +70,7 @@ void plan_compare_pool(struct plan_builder *b)
 
 static void plan_pool_annotation(struct plan_builder *b)
 {
-        b->p->pool = b->assigned.n ? arena_dup(b->a, b->assigned.pools[0]) : NULL;
+        b->p->pool = b->assigned.n ? arena_dup(b->a, b->assigned.pools[0]) : nullptr;
         plan_compare_pool(b);
 }
 

@@ -9,7 +9,7 @@ struct reclaim_loss {
         struct former_ip former;
         /* The pools of the lost IP and of the Service's present IP of that family, or "". They are valid until the pools change. */
         const char *pool, *present_pool;
-        const char *holder; /* The key of another Service that has the IP now, or NULL. */
+        const char *holder; /* The key of another Service that has the IP now, or nullptr. */
         bool is_reverted; /* See reclaim_is_reverted(). */
 };
 

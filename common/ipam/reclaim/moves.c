@@ -17,7 +17,7 @@ struct reclaim_slot {
         struct reclaim_move move;
         const struct reclaim_input *input;
         struct reclaim_slot *sibling; /* The other family. */
-        struct reclaim_address *address; /* Of move.from, or NULL. */
+        struct reclaim_address *address; /* Of move.from, or nullptr. */
         struct reclaim_slot *next_holder, *next_mover, *next_blocked;
         /* The Services that move together. The first of them has lost the target first. */
         struct reclaim_slot *leader, *next_in_group;
@@ -170,7 +170,7 @@ static int loss_cmp(const void *a, const void *b)
 
 static struct reclaim_slot *first_sharer(const struct reclaim_slot *x)
 {
-        return x->address ? x->address->holders : NULL;
+        return x->address ? x->address->holders : nullptr;
 }
 
 static bool find_memory(struct former_ip *ret, const struct reclaim_slot *x, const struct ip *ip)
@@ -200,7 +200,7 @@ static bool was_temporary_for_sharer(const struct reclaim_state *s, const struct
 
 static void take_along(struct reclaim_state *s, struct reclaim_slot *leader, struct reclaim_slot *x)
 {
-        CLEANUP(arena_freep) struct arena *a = NULL;
+        CLEANUP(arena_freep) struct arena *a = nullptr;
         struct former_ip memory;
         const bool belongs = find_memory(&memory, x, &leader->move.to) ||
                 x->move.service->meta.created_s > leader->order_s;
@@ -307,7 +307,7 @@ static void block_dependents(struct reclaim_state *s, const struct reclaim_slot 
         if (x->move.obstacle != RECLAIM_SHARER_STAYS)
                 for (struct reclaim_slot *y = x->leader; y; y = y->next_in_group)
                         block(s, y, RECLAIM_SHARER_STAYS, x->move.key);
-        for (struct reclaim_slot *y = x->address ? x->address->movers : NULL; y; y = y->next_mover)
+        for (struct reclaim_slot *y = x->address ? x->address->movers : nullptr; y; y = y->next_mover)
                 if (excludes(s, x, y))
                         block(s, y, RECLAIM_HOLDER_STAYS, x->move.key);
 }
@@ -318,7 +318,7 @@ static void find_obstacles(struct reclaim_state *s)
                 struct reclaim_slot *first = s->by_loss[i];
                 const bool leads = first->leader == first && first->is_active;
 
-                for (struct reclaim_slot *x = leads ? first : NULL; x; x = x->next_in_group)
+                for (struct reclaim_slot *x = leads ? first : nullptr; x; x = x->next_in_group)
                         check_move(s, x);
         }
         while (s->blocked) {

@@ -33,8 +33,8 @@ static char *join_path(const char *dir, const char *name)
 int kube_conf_in_cluster(
         struct kube_conf *ret, const char *dir, const char *host, const char *port, struct err *e)
 {
-        CLEANUP(kube_conf_fini) struct kube_conf c = { .server = NULL };
-        CLEANUP(freep) char *ns_file = join_path(dir, "namespace"), *token = NULL;
+        CLEANUP(kube_conf_fini) struct kube_conf c = { .server = nullptr };
+        CLEANUP(freep) char *ns_file = join_path(dir, "namespace"), *token = nullptr;
         struct buf server = BUF_INIT;
         /* The kubelet also sets KUBERNETES_PORT_443_TCP_ADDR to the cluster IP of the Service
          * default/kubernetes. Users who point KUBERNETES_SERVICE_HOST at their own proxy leave that first
@@ -53,15 +53,15 @@ int kube_conf_in_cluster(
                 return err_wrap(e, r, "service account token");
         OPENSSL_cleanse(token, strlen(token));
         /* The namespace file is optional, because a Pod can be given its namespace in other ways. */
-        (void)!file_read(&c.ns, ns_file, &stamp, NULL);
+        (void)!file_read(&c.ns, ns_file, &stamp, nullptr);
         *ret = c;
-        c = (struct kube_conf){ .server = NULL };
+        c = (struct kube_conf){ .server = nullptr };
         return 0;
 }
 
 static int load_file(cJSON **ret, const char *path, struct err *e)
 {
-        CLEANUP(freep) char *text = NULL;
+        CLEANUP(freep) char *text = nullptr;
         struct file_stamp stamp;
         int r = file_read(&text, path, &stamp, e);
 
@@ -146,7 +146,7 @@ static int resolve_files(
 int kube_conf_load(struct kube_conf *ret, const char *path, const char *context, struct err *e)
 {
         const char *host = getenv("KUBERNETES_SERVICE_HOST"), *port = getenv("KUBERNETES_SERVICE_PORT");
-        CLEANUP(files_fini) struct conf_files f = { .v = NULL };
+        CLEANUP(files_fini) struct conf_files f = { .v = nullptr };
         int r;
 
         if (!is_set(path) && !is_set(getenv("KUBECONFIG")) && is_set(host) && is_set(port))
@@ -166,15 +166,15 @@ static void use_pod_namespace(struct kube_conf *c, const char *dir)
         if (is_set(env))
                 c->ns = xstrdup(env);
         else
-                (void)!file_read(&c->ns, file, &stamp, NULL);
+                (void)!file_read(&c->ns, file, &stamp, nullptr);
 }
 
 int kube_conf_load_as_kubectl(
         struct kube_conf *ret, const char *path, const char *context, const char *pod_dir, struct err *e)
 {
         const char *host = getenv("KUBERNETES_SERVICE_HOST"), *port = getenv("KUBERNETES_SERVICE_PORT");
-        CLEANUP(kube_conf_fini) struct kube_conf c = { .server = NULL };
-        CLEANUP(files_fini) struct conf_files f = { .v = NULL };
+        CLEANUP(kube_conf_fini) struct kube_conf c = { .server = nullptr };
+        CLEANUP(files_fini) struct conf_files f = { .v = nullptr };
         CLEANUP(freep) char *token = join_path(pod_dir, "token");
         bool in_pod, use_account;
         int r = read_files(&f, path, e);
@@ -190,6 +190,6 @@ int kube_conf_load_as_kubectl(
         if (in_pod && (use_account || !c.ns))
                 use_pod_namespace(&c, pod_dir);
         *ret = c;
-        c = (struct kube_conf){ .server = NULL };
+        c = (struct kube_conf){ .server = nullptr };
         return 0;
 }

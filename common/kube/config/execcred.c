@@ -21,7 +21,7 @@ static int set_invalid(const struct kube_conf *conf, struct err *e, const char *
 static int read_args(
         struct execcred *x, struct arena *a, const cJSON *tree, const struct kube_conf *conf, struct err *e)
 {
-        const cJSON *list = NULL, *item;
+        const cJSON *list = nullptr, *item;
         const char **args;
         int n = json_arr(tree, "args", &list) == 0 ? cJSON_GetArraySize(list) : 0;
         size_t at = 0;
@@ -42,7 +42,7 @@ static int read_args(
 static int read_env(
         struct execcred *x, struct arena *a, const cJSON *tree, const struct kube_conf *conf, struct err *e)
 {
-        const cJSON *list = NULL, *item;
+        const cJSON *list = nullptr, *item;
         const char **env;
         int n = json_arr(tree, "env", &list) == 0 ? cJSON_GetArraySize(list) : 0;
         size_t at = 0;
@@ -89,9 +89,9 @@ int execcred_parse_config(struct execcred *ret, struct arena *a, const struct ku
 {
         static const char *const versions[] = { "client.authentication.k8s.io/v1",
                 "client.authentication.k8s.io/v1beta1" };
-        CLEANUP(json_deletep) cJSON *tree = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
         const char *command, *version;
-        struct execcred x = { .version = NULL };
+        struct execcred x = { .version = nullptr };
         int r = json_parse(&tree, conf->exec, strlen(conf->exec));
 
         if (r < 0)
@@ -163,23 +163,23 @@ static char *wipe_and_free(char *text)
         if (text)
                 OPENSSL_cleanse(text, strlen(text));
         free(text);
-        return NULL;
+        return nullptr;
 }
 
-/* Returns a copy of the string field @key of the status in the plugin's response, or NULL if the field is
+/* Returns a copy of the string field @key of the status in the plugin's response, or nullptr if the field is
  * absent or empty. */
 static char *dup_status_field(const cJSON *status, const char *key)
 {
         const char *text = json_str_at(status, key, "");
 
-        return text[0] != '\0' ? xstrdup(text) : NULL;
+        return text[0] != '\0' ? xstrdup(text) : nullptr;
 }
 
 int execcred_apply_response(struct kube_conf *conf, int64_t *ret_expiry_s, const struct execcred *x,
         const char *response, size_t len, struct err *e)
 {
-        CLEANUP(json_deletep) cJSON *tree = NULL;
-        const cJSON *status = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
+        const cJSON *status = nullptr;
         char *token, *cert, *key;
         int64_t expiry_s = INT64_MAX;
         int r = json_parse(&tree, response, len);

@@ -14,8 +14,8 @@ enum execcred_interactive_mode { EXECCRED_IF_AVAILABLE, EXECCRED_NEVER, EXECCRED
 struct execcred {
         const char *version; /* apiVersion of the request and the response. */
         const char *command; /* A path if it contains a slash; otherwise a name to look up in $PATH. */
-        const char *const *args; /* NULL-terminated argument list that starts with @command. */
-        /* NULL-terminated list of "NAME=VALUE" entries to add to this process's environment. */
+        const char *const *args; /* Null-terminated argument list that starts with @command. */
+        /* Null-terminated list of "NAME=VALUE" entries to add to this process's environment. */
         const char *const *env;
         const char *install_hint; /* "" if not configured. */
         enum execcred_interactive_mode interactive_mode;
@@ -28,7 +28,7 @@ int execcred_parse_config(
         struct execcred *ret, struct arena *a, const struct kube_conf *conf, struct err *e) MUST_CHECK;
 
 /* Appends the value of $KUBERNETES_EXEC_INFO to @out. @ca is the API server's CA bundle in PEM format, or
- * NULL. @a provides scratch memory. */
+ * nullptr. @a provides scratch memory. */
 void execcred_format_request(struct buf *out, struct arena *a, const struct execcred *x,
         const struct kube_conf *conf, const char *ca, bool is_interactive);
 

@@ -135,7 +135,7 @@ static int wait_for_exit(pid_t pid, int64_t deadline_ms)
                         return 0;
                 if (clock_ms() >= deadline_ms)
                         return -ETIMEDOUT;
-                (void)poll(NULL, 0, EXIT_POLL_MS);
+                (void)poll(nullptr, 0, EXIT_POLL_MS);
         }
 }
 
@@ -181,7 +181,7 @@ static int fetch_credentials(struct kube_conf *conf, int64_t *ret_expiry_s, cons
         struct arena *a, unsigned timeout_s, struct err *e)
 {
         bool is_interactive = x->interactive_mode != EXECCRED_NEVER && isatty(STDIN_FILENO);
-        CLEANUP(freep) char *ca = NULL;
+        CLEANUP(freep) char *ca = nullptr;
         struct buf info = BUF_INIT, response = BUF_INIT;
         struct file_stamp stamp;
         char **env;

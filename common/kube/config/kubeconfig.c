@@ -40,7 +40,7 @@ void kube_conf_fini(struct kube_conf *c)
                         OPENSSL_cleanse(*all[i], strlen(*all[i]));
                 free(*all[i]);
         }
-        *c = (struct kube_conf){ .server = NULL };
+        *c = (struct kube_conf){ .server = nullptr };
 }
 
 void kube_conf_copy(struct kube_conf *ret, const struct kube_conf *from)
@@ -51,15 +51,15 @@ void kube_conf_copy(struct kube_conf *ret, const struct kube_conf *from)
         string_fields(&copy, dst);
         string_fields(&original, src);
         for (size_t i = 0; i < N_STRING_FIELDS; i++)
-                *dst[i] = *src[i] ? xstrdup(*src[i]) : NULL;
+                *dst[i] = *src[i] ? xstrdup(*src[i]) : nullptr;
         *ret = copy;
 }
 
 static const char *text_at(const cJSON *obj, const char *key)
 {
-        const char *text = NULL;
+        const char *text = nullptr;
 
-        return json_str(obj, key, &text) == 0 && text[0] != '\0' ? text : NULL;
+        return json_str(obj, key, &text) == 0 && text[0] != '\0' ? text : nullptr;
 }
 
 /* Finds the first entry called @name in the top-level array @list of any file, and returns the JSON object in
@@ -79,14 +79,14 @@ static struct kubeconfig_entry find_entry(
                                 return (struct kubeconfig_entry){ node, files[i].path };
                 }
         }
-        return (struct kubeconfig_entry){ NULL, NULL };
+        return (struct kubeconfig_entry){ nullptr, nullptr };
 }
 
 static char *copy_text(const struct kubeconfig_entry *at, const char *key)
 {
         const char *text = text_at(at->node, key);
 
-        return text ? xstrdup(text) : NULL;
+        return text ? xstrdup(text) : nullptr;
 }
 
 /* Copies the file name in the field @key. A relative name is resolved against the directory of the kubeconfig
@@ -97,7 +97,7 @@ static char *copy_path(const struct kubeconfig_entry *at, const char *key)
         struct buf b = BUF_INIT;
 
         if (!text)
-                return NULL;
+                return nullptr;
         if (text[0] != '/' && slash)
                 buf_add(&b, at->path, (size_t)(slash - at->path) + 1);
         buf_adds(&b, text);
@@ -255,7 +255,7 @@ static int load_user(struct kube_conf *c, const struct kubeconfig_entry *at, con
 
 const char *kubeconfig_current_context(const struct kubeconfig_file *files, size_t n)
 {
-        const char *current = NULL;
+        const char *current = nullptr;
 
         for (size_t i = 0; i < n && !current; i++)
                 current = text_at(files[i].tree, "current-context");
@@ -265,7 +265,7 @@ const char *kubeconfig_current_context(const struct kubeconfig_file *files, size
 int kubeconfig_resolve(struct kube_conf *ret, const struct kubeconfig_file *files, size_t n,
         const char *context, struct err *e)
 {
-        CLEANUP(kube_conf_fini) struct kube_conf c = { .server = NULL };
+        CLEANUP(kube_conf_fini) struct kube_conf c = { .server = nullptr };
         const char *current = context ? context : kubeconfig_current_context(files, n), *cluster_name,
                    *user_name;
         const char *first_path = n > 0 ? files[0].path : "the kubeconfig";
@@ -301,6 +301,6 @@ int kubeconfig_resolve(struct kube_conf *ret, const struct kubeconfig_file *file
         if (c.exec)
                 copy_exec_extension(&c, &cluster);
         *ret = c;
-        c = (struct kube_conf){ .server = NULL };
+        c = (struct kube_conf){ .server = nullptr };
         return 0;
 }

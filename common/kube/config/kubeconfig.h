@@ -13,11 +13,11 @@ struct kubeconfig_file {
         const char *path;
 };
 
-/* Returns the first current-context in @files, or NULL if there is none. */
+/* Returns the first current-context in @files, or nullptr if there is none. */
 const char *kubeconfig_current_context(const struct kubeconfig_file *files, size_t n);
 
-/* Builds the configuration for @context, or for the current context if @context is NULL. @files are merged as
- * kubectl does: the first file that defines a name wins. Returns 0 or, with a message in @e, -EINVAL, -ENOENT
- * (no current context, or an unknown name) or -ENOTSUP. On failure, *ret is unchanged. */
+/* Builds the configuration for @context, or for the current context if @context is nullptr. @files are merged
+ * as kubectl does: the first file that defines a name wins. Returns 0 or, with a message in @e, -EINVAL,
+ * -ENOENT (no current context, or an unknown name) or -ENOTSUP. On failure, *ret is unchanged. */
 int kubeconfig_resolve(struct kube_conf *ret, const struct kubeconfig_file *files, size_t n,
         const char *context, struct err *e) MUST_CHECK;

@@ -21,8 +21,8 @@ struct proxy_host {
         struct ip ip; /* The family is IP_NONE if `name` is not an IP address. */
 };
 
-/* Returns the value of the variable @upper or else @lower, and stores the name in *ret_name. Returns NULL if
- * both are unset or empty. */
+/* Returns the value of the variable @upper or else @lower, and stores the name in *ret_name. Returns nullptr
+ * if both are unset or empty. */
 static const char *lookup(const char **ret_name, char *const *env, const char *upper, const char *lower)
 {
         const char *const names[] = { upper, lower };
@@ -36,7 +36,7 @@ static const char *lookup(const char **ret_name, char *const *env, const char *u
                                 return *v + n + 1;
                         }
         }
-        return NULL;
+        return nullptr;
 }
 
 /* Splits "host", "host:port", "[host]" or "[host]:port". Any other text, such as an IPv6 address without
@@ -93,7 +93,7 @@ static bool matches_entry(const struct proxy_host *server, const char *entry)
         if (strcmp(entry, "*") == 0)
                 return true;
         if (strchr(entry, '/'))
-                return server->ip.family != IP_NONE && ip_prefix_parse(&cidr, entry, NULL) == 0 &&
+                return server->ip.family != IP_NONE && ip_prefix_parse(&cidr, entry, nullptr) == 0 &&
                         ip_prefix_has(&cidr, &server->ip);
         /* Go accepts brackets only together with a port. */
         if (entry[0] == '[' && entry[strlen(entry) - 1] == ']')
@@ -175,7 +175,7 @@ static bool parse_url(struct proxy *p, const char *text)
         memcpy(authority, text, n);
         authority[n] = '\0';
         h = split_host(authority);
-        has_colon = memchr(h.name, ':', h.len) != NULL;
+        has_colon = memchr(h.name, ':', h.len) != nullptr;
         if (h.len == 0 || h.len > PROXY_HOST_MAX || !is_valid_port(h.port) ||
                 (has_colon ? h.ip.family == IP_NONE || authority[0] != '['
                            : strspn(h.name, NAME_CHARS) < h.len))
@@ -200,7 +200,7 @@ int proxy_select(struct proxy *ret, const struct proxy_query *q, struct err *e)
                                         : lookup(&p.source, q->env, "HTTP_PROXY", "http_proxy");
         }
         if (!url)
-                p.source = NULL;
+                p.source = nullptr;
         else if (!parse_url(&p, url))
                 return err_set(e, -EINVAL,
                         "%s is not a valid proxy URL: use http://, https:// or socks5://[USER:PASSWORD@]HOST[:PORT], "

@@ -19,16 +19,16 @@ struct proxy_query {
         const char *host; /* The server's name or IP address. An IPv6 address may be in brackets. */
         const char *port; /* In decimal, also if it is the scheme's default port. */
         bool is_tls;
-        const char *proxy_url; /* From the kubeconfig, or NULL. */
-        char *const *env; /* NULL-terminated "NAME=VALUE" entries, like environ. */
+        const char *proxy_url; /* From the kubeconfig, or nullptr. */
+        char *const *env; /* Null-terminated "NAME=VALUE" entries, like environ. */
 };
 
 struct proxy {
         /* "scheme://host:port" for CURLOPT_PROXY, or "" for a direct connection. Contains no credentials, so
          * it may appear in messages. */
         char url[PROXY_HOST_MAX + 32];
-        const char *source; /* "proxy-url" or the variable's name; NULL for a direct connection. */
-        /* Percent-encoded "user:password", or NULL. Borrowed from the query and not NUL-terminated. */
+        const char *source; /* "proxy-url" or the variable's name; nullptr for a direct connection. */
+        /* Percent-encoded "user:password", or nullptr. Borrowed from the query and not NUL-terminated. */
         const char *userinfo;
         size_t userinfo_len;
 };

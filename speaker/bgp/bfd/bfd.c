@@ -44,7 +44,7 @@ static struct bfd_client *next_to_call(const struct bfd_group *g)
         LIST_FOREACH (c, &g->clients, of_group)
                 if (c->awaits_callback)
                         return c;
-        return NULL;
+        return nullptr;
 }
 
 /* A callback may remove any client, so the search starts again after each. */
@@ -161,7 +161,7 @@ struct bfd_client *bfd_client_free(struct bfd_client *c)
         if (c)
                 leave_group(c);
         free(c);
-        return NULL;
+        return nullptr;
 }
 
 void bfd_client_update(

@@ -41,8 +41,8 @@ void bfd_close(struct bfd *bfd, void (*closed)(void *ctx), void *ctx);
 /* Copies @target and @settings. A session that the previous speaker has handed over resumes in the state Up. */
 struct bfd_client *bfd_client_new(struct bfd *bfd, const struct bfd_target *target,
         const struct bfd_settings *settings, bfd_change_fn *on_change, void *ctx) MUST_CHECK;
-/* Accepts and returns NULL. No callback follows. A session outlives its last client by a second, so replacing
- * a client does not disturb it. */
+/* Accepts and returns nullptr. No callback follows. A session outlives its last client by a second, so
+ * replacing a client does not disturb it. */
 struct bfd_client *bfd_client_free(struct bfd_client *c);
 
 /* Applies new settings without a change of state, or moves the client to the session of a new target. Does

@@ -101,7 +101,7 @@ static struct bfd_listener *find_listener(const struct bfd_channel *c)
         LIST_FOREACH (l, c->listeners, of_loop)
                 if (endpoint_equal(&l->at, &c->local))
                         return l;
-        return NULL;
+        return nullptr;
 }
 
 static int join_listener(struct bfd_channel *c)

@@ -26,7 +26,7 @@ struct bfd_channel {
         datagram_fn *on_datagram; /* Gets each datagram for the local endpoint, from any sender. */
         void *ctx;
 
-        struct bfd_listener *listener; /* NULL while the channel is closed. */
+        struct bfd_listener *listener; /* nullptr while the channel is closed. */
         struct bfd_endpoint local;
         int send_fd;
         LIST_ENTRY(bfd_channel) of_listener;

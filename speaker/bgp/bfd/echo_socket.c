@@ -123,7 +123,7 @@ struct bfd_echo_socket *bfd_echo_socket_free(struct bfd_echo_socket *e)
 {
         if (e)
                 (void)uv_queue_work(e->loop, &e->closing, close_sockets, after_close);
-        return NULL;
+        return nullptr;
 }
 
 /* A raw socket takes the address of the call as the next hop, whatever the packet's header says. */

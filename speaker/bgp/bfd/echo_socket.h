@@ -19,7 +19,7 @@ struct bfd_echo_path {
 /* Returns 0 or -errno. */
 int bfd_echo_socket_open(
         struct bfd_echo_socket **ret, uv_loop_t *loop, const struct bfd_echo_path *path) MUST_CHECK;
-struct bfd_echo_socket *bfd_echo_socket_free(struct bfd_echo_socket *e); /* Accepts and returns NULL. */
+struct bfd_echo_socket *bfd_echo_socket_free(struct bfd_echo_socket *e); /* Accepts and returns nullptr. */
 int bfd_echo_socket_send(const struct bfd_echo_socket *e); /* Returns 0 or -errno. */
 /* Returns the number of packets that have returned since the last call. */
 unsigned bfd_echo_socket_drain(const struct bfd_echo_socket *e);

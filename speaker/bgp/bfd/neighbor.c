@@ -78,7 +78,7 @@ static void on_datagram(void *ctx, const struct datagram *d)
 
 static void check_channel(struct bfd_neighbor *n, uint64_t now_ms)
 {
-        const bool was_open = n->channel.listener != NULL;
+        const bool was_open = n->channel.listener != nullptr;
 
         if (n->session.state == BFD_UP)
                 return;
@@ -107,7 +107,7 @@ static void check_echo(struct bfd_neighbor *n)
                 n->echo = bfd_echo_socket_free(n->echo);
         else if (!n->echo)
                 n->observed.echo_error = bfd_echo_socket_open(&n->echo, n->timer.loop, &path);
-        s->can_send_echo = n->echo != NULL;
+        s->can_send_echo = n->echo != nullptr;
         s->loops_echo_back = path.ifindex != 0 && bfd_echo_is_looped_back(path.ifindex);
 }
 

@@ -24,7 +24,7 @@ struct bgp_announcer {
         struct bgp_sources sources;
         enum bgp_sources_state state; /* As of the last batch. */
         struct buf unreadable; /* See bgp_sources_report_problem(). */
-        struct bgpconf *conf; /* NULL until a BGPPeer has been seen and the lists have been answered. */
+        struct bgpconf *conf; /* nullptr until a BGPPeer has been seen and the lists have been answered. */
         uint64_t inventory_version, state_version; /* Those of `conf`. */
         struct gateways gateways;
         /* When to configure again, because a deletion takes effect or the thread did not start; or UINT64_MAX. */
@@ -55,7 +55,7 @@ static void update_report(struct bgp_announcer *b)
 {
         const struct bgp_report_input in = { .mode = b->options.mode,
                 .is_starting = b->state == BGP_SOURCES_LISTING,
-                .expects_session = !b->is_ready && !bgp_rollout_had_no_session(b->guard.previous, NULL),
+                .expects_session = !b->is_ready && !bgp_rollout_had_no_session(b->guard.previous, nullptr),
                 .pause = buf_str(&b->guard.pause),
                 .peers = &b->peers,
                 .unreadable = buf_str(&b->unreadable),
@@ -119,7 +119,7 @@ static void on_previous_report(void *self, const struct nodereport *report)
         on_status_changed(b);
 }
 
-/* Returns why all routers may lack routes of this node, or NULL. */
+/* Returns why all routers may lack routes of this node, or nullptr. */
 static const char *describe_common_lack(const struct bgp_announcer *b, struct arena *a)
 {
         const struct bgpconf_entry *adv = b->routes.withholding_adv;
@@ -129,7 +129,7 @@ static const char *describe_common_lack(const struct bgp_announcer *b, struct ar
         if (!has_lists || b->state == BGP_SOURCES_LISTING)
                 return b->unreadable.len > 0 ? buf_str(&b->unreadable) : "it has not read the BGP objects";
         if (!adv)
-                return NULL;
+                return nullptr;
         return arena_printf(a, "it withholds routes of the invalid BGPAdvertisement %.63s: %s",
                 adv->latest->name, adv->error);
 }
@@ -144,7 +144,7 @@ static bool passes_guard(struct bgp_announcer *b)
                 return true;
         lacks[0] = (struct bgp_rollout_lack){ .cause = describe_common_lack(b, a),
                 .has_routes = b->peers.all.n > 0 };
-        n = lacks[0].cause != NULL;
+        n = lacks[0].cause != nullptr;
         n += bgp_peers_find_lacks(&b->peers, b->has_routed_service, lacks + n, a);
         b->report.is_stale = true;
         return n == 0 || bgp_rollout_guard_check(&b->guard, lacks, n);
@@ -473,9 +473,9 @@ struct bgp_announcer *bgp_announcer_new(const struct bgp_options *options)
 struct bgp_announcer *bgp_announcer_free(struct bgp_announcer *b)
 {
         if (!b)
-                return NULL;
+                return nullptr;
         bgp_report_fini(&b->report);
         buf_fini(&b->unreadable);
         free(b);
-        return NULL;
+        return nullptr;
 }

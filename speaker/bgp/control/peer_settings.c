@@ -87,7 +87,7 @@ int bgp_peer_settings(struct bgp_settings *ret, const struct bgpconf_entry *peer
                 .connect_time_s = p->connect_time_s,
                 .restart = restart_of(p, options),
                 .restart_time_s = restart_time_of(p, options),
-                .has_bfd = peer->peer.bfd != NULL };
+                .has_bfd = peer->peer.bfd != nullptr };
         if (peer->peer.bfd)
                 ret->bfd = bfd_settings_of(peer->peer.bfd);
         r = copy_password(ret, read_as(ret, peer->peer.password), e);

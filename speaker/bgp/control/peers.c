@@ -14,7 +14,7 @@
 
 struct bgp_peer {
         struct tree_node node;
-        /* NULL if the peer is ignored, or its Secret has not been read. */
+        /* nullptr if the peer is ignored, or its Secret has not been read. */
         struct bgp_shared_session *session;
         struct bgp_peer_state state;
         struct bgp_peer_events events;
@@ -87,7 +87,7 @@ static int start_thread(struct bgp_peers *ps, struct err *e)
 static void stop_thread(struct bgp_peers *ps)
 {
         if (ps->thread)
-                bgp_thread_close(TAKE(ps->thread), NULL, NULL);
+                bgp_thread_close(TAKE(ps->thread), nullptr, nullptr);
 }
 
 /* ---- configuration ---- */
@@ -156,19 +156,19 @@ static void select_ignored_peers(
 
                 (void)err_set(
                         &p->state.refusal, ERR_FULL, BGPCONF_EXCESS_PEER_FORMAT, BGPCONF_NODE_PEERS_MAX);
-                set_session(p, NULL);
+                set_session(p, nullptr);
         }
         for (size_t i = 0; i < node->n_lacking_peers; i++) {
                 struct bgp_peer *p = select_peer(ps, node->lacking_peers[i]);
 
                 p->lacks_node_value = true;
-                set_session(p, NULL);
+                set_session(p, nullptr);
         }
         for (size_t i = 0; i < entries->n; i++) {
                 if (entries->v[i].active)
                         continue;
                 if (inventory_selects_own_node(inventory, &bgppeer_of(entries->v[i].latest)->node_selectors))
-                        set_session(select_peer(ps, &entries->v[i]), NULL);
+                        set_session(select_peer(ps, &entries->v[i]), nullptr);
         }
 }
 
@@ -180,7 +180,7 @@ static void remove_unselected_peers(struct bgp_peers *ps)
                 next = tree_next(node);
                 if (p->is_selected)
                         continue;
-                set_session(p, NULL);
+                set_session(p, nullptr);
                 tree_remove(&ps->all, node);
                 free(p);
         }
@@ -350,7 +350,7 @@ void bgp_peers_close(struct bgp_peers *ps)
         stop_thread(ps);
         bgp_sharing_fini(&ps->sessions);
         ps->n_active = 0;
-        for (struct tree_node *node; (node = tree_pop_any(&ps->all)) != NULL;) {
+        for (struct tree_node *node; (node = tree_pop_any(&ps->all)) != nullptr;) {
                 bgp_peer_metrics_fini(&peer_at(node)->metrics);
                 free(peer_at(node));
         }

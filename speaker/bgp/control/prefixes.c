@@ -56,7 +56,7 @@ static int compare_prefixes(struct tree_node *a, struct tree_node *b)
         return compare_prefix_key(&prefix_at(a)->key, b);
 }
 
-/* Finds or creates the entry of @prefix. Returns NULL if the table is full. */
+/* Finds or creates the entry of @prefix. Returns nullptr if the table is full. */
 static struct bgp_prefixes_entry *get_prefix(struct bgp_prefixes *t, const struct ip_prefix *prefix)
 {
         struct tree_node *node = tree_find(&t->prefixes, prefix, compare_prefix_key);
@@ -65,7 +65,7 @@ static struct bgp_prefixes_entry *get_prefix(struct bgp_prefixes *t, const struc
         if (node)
                 return prefix_at(node);
         if (t->prefixes.n == BGP_PREFIXES_MAX)
-                return NULL;
+                return nullptr;
         p = xcalloc(1, sizeof(*p));
         p->key = *prefix;
         (void)tree_insert(&t->prefixes, &p->node, compare_prefixes); /* The key is not in the tree. */
@@ -121,7 +121,7 @@ static bool has_too_many_communities(const struct bgp_prefixes *t, const struct 
 static struct bgp_prefixes_source *get_source(
         struct bgp_prefixes *t, struct bgp_prefixes_entry *p, const struct bgpconf_route *route)
 {
-        const bool is_last_resort = route->taint != NULL;
+        const bool is_last_resort = route->taint != nullptr;
         struct bgp_prefixes_source *s;
 
         for (s = LIST_FIRST(&p->sources); s; s = LIST_NEXT(s, link)) {
@@ -228,7 +228,7 @@ int bgp_prefixes_set(struct bgp_prefixes *t, const void *claim, const struct bgp
 
 void bgp_prefixes_reset(struct bgp_prefixes *t)
 {
-        for (struct tree_node *node; (node = tree_pop_any(&t->claims)) != NULL;)
+        for (struct tree_node *node; (node = tree_pop_any(&t->claims)) != nullptr;)
                 free_claim(t, claim_at(node));
         memset(t->partners, 0, sizeof(t->partners));
 }
@@ -300,7 +300,7 @@ static void send_prefix(const struct bgp_prefixes *t, const struct bgp_prefixes_
         for (size_t i = 0; i < t->node->n_peers; i++) {
                 merge_sources(&m, t, p, i);
                 assert(!m.has_overflowed);
-                send(ctx, i, &p->key, m.n_advs > 0 ? &m.attributes : NULL);
+                send(ctx, i, &p->key, m.n_advs > 0 ? &m.attributes : nullptr);
         }
 }
 
@@ -317,7 +317,7 @@ bool bgp_prefixes_flush(struct bgp_prefixes *t, uint64_t now_ms, bgp_prefixes_se
         const bool has_shrunk = t->n_sources < t->n_flushed_sources;
 
         end_damping(t, now_ms);
-        for (struct bgp_prefixes_entry *p; (p = t->dirty) != NULL;) {
+        for (struct bgp_prefixes_entry *p; (p = t->dirty) != nullptr;) {
                 t->dirty = p->next_dirty;
                 p->is_dirty = false;
                 update_weight(t, p, now_ms);
@@ -337,6 +337,6 @@ void bgp_prefixes_init(struct bgp_prefixes *t, const struct bgpconf_node *node)
 void bgp_prefixes_fini(struct bgp_prefixes *t)
 {
         bgp_prefixes_reset(t);
-        for (struct tree_node *node; (node = tree_pop_any(&t->prefixes)) != NULL;)
+        for (struct tree_node *node; (node = tree_pop_any(&t->prefixes)) != nullptr;)
                 free(prefix_at(node));
 }

@@ -24,7 +24,8 @@ struct bgp_prefixes { /* Only prefixes.c writes the fields. */
         size_t n_refused; /* The claims whose routes exceed a limit. */
 };
 
-/* Receives the route for node->peers[@peer], or its withdrawal if @attributes is NULL. Either may be a repetition. */
+/* Receives the route for node->peers[@peer], or its withdrawal if @attributes is nullptr. Either may be a
+ * repetition. */
 typedef void (*bgp_prefixes_send_fn)(
         void *ctx, size_t peer, const struct ip_prefix *prefix, const struct bgp_attributes *attributes);
 

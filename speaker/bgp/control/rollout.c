@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements rollout.h. The best evidence decides: the report of this node's last speaker, then those of the other
- * speakers, and then how the router answers. A peer of NULL stands for any. Pure: no I/O, clock or logging. */
+/* Implements rollout.h. The best evidence decides: the report of this node's last speaker, then those of the
+ * other speakers, and then how the router answers. A peer of nullptr stands for any. Pure: no I/O, clock or
+ * logging. */
 #include "speaker/bgp/control/rollout.h"
 
 #include <string.h>
@@ -61,9 +62,9 @@ static int64_t start_of_wait(const struct bgp_rollout *r)
 static bool older_speakers_may_lose(const struct bgp_rollout *r, const struct bgp_rollout_lack *lack)
 {
         const struct bgp_rollout_findings peer = search(r->older, lack->peer, start_of_wait(r));
-        const bool any_was_up = search(r->older, NULL, start_of_wait(r)).was_up;
+        const bool any_was_up = search(r->older, nullptr, start_of_wait(r)).was_up;
         const bool was_down = !peer.is_incomplete && (peer.is_listed || !any_was_up);
-        const bool is_delivered = lack->serves_another || search(r->updated, NULL, 0).has_routes;
+        const bool is_delivered = lack->serves_another || search(r->updated, nullptr, 0).has_routes;
 
         if (peer.was_up)
                 return true;

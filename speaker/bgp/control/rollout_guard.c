@@ -10,7 +10,7 @@
 
 struct bgp_rollout_state { /* A ConfigurationState. */
         struct object meta;
-        const struct nodereport_bgp *report; /* NULL if it has none. */
+        const struct nodereport_bgp *report; /* nullptr if it has none. */
 };
 
 static void fill_state(struct object *o, const cJSON *json)
@@ -83,11 +83,11 @@ static struct bgp_rollout_reports reports_of(const struct bgp_rollout_guard *g,
                 const bool counts =
                         is_up && !pod->meta.deleting && revisions_compare(revisions, pod) == relation;
                 const char *name = arena_printf(a, "speaker-%s", pod->node);
-                const struct object *state = g->states ? informer_get(g->states, g->host->ns, name) : NULL;
+                const struct object *state = g->states ? informer_get(g->states, g->host->ns, name) : nullptr;
 
                 if (counts)
                         reports.v[reports.n++] =
-                                state ? ((const struct bgp_rollout_state *)state)->report : NULL;
+                                state ? ((const struct bgp_rollout_state *)state)->report : nullptr;
         }
         return reports;
 }
@@ -155,8 +155,8 @@ void bgp_rollout_guard_set_previous(struct bgp_rollout_guard *g, const struct no
 void bgp_rollout_guard_stop(struct bgp_rollout_guard *g)
 {
         if (g->states)
-                informer_close(TAKE(g->states), NULL, NULL);
-        g->previous = NULL;
+                informer_close(TAKE(g->states), nullptr, nullptr);
+        g->previous = nullptr;
         g->arena = arena_free(g->arena);
         buf_fini(&g->pause);
 }

@@ -10,7 +10,7 @@ struct bgp_rollout_guard { /* Must not be moved. */
         uint64_t started_ms; /* Monotonic time. */
         struct arena *arena; /* Owns `previous`. */
         const struct nodereport_bgp *previous; /* See struct bgp_rollout. */
-        struct informer *states; /* NULL until the watch is needed. */
+        struct informer *states; /* nullptr until the watch is needed. */
         bool are_states_refused; /* The list is denied or missing, and counts as empty. */
         /* bgp_rollout_guard_check() may give another answer now. A batch has been scheduled. */
         bool has_changed;

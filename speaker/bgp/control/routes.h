@@ -19,7 +19,7 @@ struct bgp_routes { /* Must not be moved. */
         struct bgp_prefixes table;
         struct bgpconf_route *scratch; /* Room for the routes of one claim. */
         struct err failure;
-        /* An invalid advertisement that has kept a route from a peer under this configuration, or NULL. */
+        /* An invalid advertisement that has kept a route from a peer under this configuration, or nullptr. */
         const struct bgpconf_entry *withholding_adv;
 };
 

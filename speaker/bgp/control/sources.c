@@ -87,7 +87,7 @@ static void on_bad_object(void *ctx, const char *ns, const char *name, const cha
         informer_set_report_bad_object(w->sources->host->informers, w->type, ns, name, message);
 }
 
-/* Watches the object @name, or all objects if @name is NULL. */
+/* Watches the object @name, or all objects if @name is nullptr. */
 static void open_watch(struct bgp_watch *w, object_decode_fn decode, const char *name)
 {
         const struct control_host *host = w->sources->host;
@@ -95,7 +95,7 @@ static void open_watch(struct bgp_watch *w, object_decode_fn decode, const char 
         w->error = informer_new(&w->informer, host->kube,
                 &(struct informer_conf){ .type = w->type,
                         .ns = host->ns,
-                        .query = name ? INFORMER_BY_NAME : NULL,
+                        .query = name ? INFORMER_BY_NAME : nullptr,
                         .query_value = name,
                         .decode = decode,
                         .on_change = on_change,
@@ -109,7 +109,7 @@ static void open_watch(struct bgp_watch *w, object_decode_fn decode, const char 
 static void close_watch(struct bgp_watch *w)
 {
         if (w->informer)
-                informer_close(TAKE(w->informer), NULL, NULL);
+                informer_close(TAKE(w->informer), nullptr, nullptr);
 }
 
 /* ---- Secrets ---- */
@@ -141,7 +141,7 @@ static struct bgp_secret_watch *open_secret(struct bgp_sources *s, const char *n
         return secret;
 }
 
-/* Finds or starts the watch of a Secret. Returns NULL if that would exceed one for each possible peer. */
+/* Finds or starts the watch of a Secret. Returns nullptr if that would exceed one for each possible peer. */
 static struct bgp_secret_watch *use_secret(struct bgp_sources *s, const char *name)
 {
         struct tree_node *node = tree_find(&s->secrets, name, compare_name);
@@ -151,7 +151,7 @@ static struct bgp_secret_watch *use_secret(struct bgp_sources *s, const char *na
         if (is_used)
                 return secret_at(node);
         if (s->n_used_secrets == BGPCONF_NODE_PEERS_MAX)
-                return NULL;
+                return nullptr;
         s->n_used_secrets++;
         secret = node ? secret_at(node) : open_secret(s, name);
         secret->is_used = true;
@@ -167,7 +167,7 @@ static int find_secret(void *ctx, const struct bgppeer *peer, const struct bgppe
         struct bgp_sources *s = ctx;
         struct bgp_secret_watch *secret;
 
-        *ret = NULL;
+        *ret = nullptr;
         if (!inventory_selects_own_node(view_inventory(s->host->view), &peer->node_selectors))
                 return 0;
         secret = use_secret(s, peer->secret);
@@ -208,7 +208,7 @@ static void open_list(struct bgp_sources *s, enum bgpconf_kind kind)
         if (w->informer)
                 return;
         *w = (struct bgp_watch){ .sources = s, .type = bgpconf_resource(kind) };
-        open_watch(w, kinds[kind].decode, NULL);
+        open_watch(w, kinds[kind].decode, nullptr);
 }
 
 void bgp_sources_open(struct bgp_sources *s, const struct control_host *host)
@@ -297,8 +297,8 @@ struct bgpconf *bgp_sources_resolve(struct bgp_sources *s, const struct bgpconf 
         struct bgpconf *conf;
 
         for (size_t i = 0; i < BGPCONF_N_KINDS; i++) {
-                objects[i] =
-                        informer_list(is_listed(&s->lists[i]) ? s->lists[i].informer : NULL, &in.lists[i].n);
+                objects[i] = informer_list(
+                        is_listed(&s->lists[i]) ? s->lists[i].informer : nullptr, &in.lists[i].n);
                 in.lists[i].v = objects[i];
         }
         conf = bgpconf_new(&in, previous);

@@ -11,7 +11,7 @@
 struct bgp_watch {
         struct bgp_sources *sources;
         const struct resource_type *type;
-        struct informer *informer; /* NULL until the watch is needed. */
+        struct informer *informer; /* nullptr until the watch is needed. */
         int error; /* As informer_conf.on_state() last reported it. */
         bool is_logged;
 };

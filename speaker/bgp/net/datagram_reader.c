@@ -52,5 +52,5 @@ struct datagram_reader *datagram_reader_free(struct datagram_reader *r)
                 uv_close((uv_handle_t *)&r->poll, on_closed);
                 datagram_close(&r->fd);
         }
-        return NULL;
+        return nullptr;
 }

@@ -12,8 +12,8 @@ struct router_choice {
         uint64_t heard_ms;
 };
 
-/* Writes an advertisement that changes no setting of its receivers, and returns its length. @mac is NULL on a
- * link without Ethernet addresses. */
+/* Writes an advertisement that changes no setting of its receivers, and returns its length. @mac is nullptr
+ * on a link without Ethernet addresses. */
 size_t router_advert_build(uint8_t out[static ROUTER_ADVERT_MAX], const uint8_t *mac);
 /* Applies the checks of RFC 4861 section 6.1.2. */
 bool router_advert_is_valid(const struct datagram *d);

@@ -28,7 +28,7 @@ struct router_discovery {
         uv_timer_t timer;
         char interface[IF_NAMESIZE];
         unsigned ifindex;
-        struct datagram_reader *reader; /* NULL while there is no socket. */
+        struct datagram_reader *reader; /* nullptr while there is no socket. */
         int fd; /* Owned by the reader. */
         struct router_choice router;
         /* Why there is no router: -EINPROGRESS, -ETIMEDOUT, or the error of a system call. */
@@ -48,7 +48,7 @@ static int advertise(const struct router_discovery *d)
         static const struct ip all_nodes = { IP_V6, { 0xff, 0x02, [15] = 1 } };
         uint8_t message[ROUTER_ADVERT_MAX];
         struct ifreq link = { 0 };
-        const uint8_t *mac = NULL;
+        const uint8_t *mac = nullptr;
 
         memcpy(link.ifr_name, d->interface, sizeof(link.ifr_name));
         if (ioctl(d->fd, SIOCGIFHWADDR, &link) < 0)

@@ -59,7 +59,7 @@ static int cmp_nodes(struct tree_node *a, struct tree_node *b)
 
 static const uint32_t *copy_numbers(uint32_t *to, const uint32_t *from, size_t n)
 {
-        return n > 0 ? memcpy(to, from, n * sizeof(*to)) : NULL;
+        return n > 0 ? memcpy(to, from, n * sizeof(*to)) : nullptr;
 }
 
 static struct bgp_pooled_attributes *add_entry(struct tree *pool, const struct bgp_attributes *a)
@@ -80,7 +80,7 @@ struct bgp_attributes *bgp_attributes_intern(struct tree *pool, const struct bgp
         struct tree_node *node;
 
         if (!a)
-                return NULL;
+                return nullptr;
         node = tree_find(pool, a, cmp_key);
         entry = node ? entry_of(node) : add_entry(pool, a);
         entry->refs++;

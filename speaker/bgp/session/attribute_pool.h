@@ -5,7 +5,7 @@
 #include "common/base/tree.h"
 #include "speaker/bgp/shared/attributes.h"
 
-/* Returns a reference to the pool's copy of @a, which must not be changed. Both functions accept NULL. */
+/* Returns a reference to the pool's copy of @a, which must not be changed. Both functions accept nullptr. */
 struct bgp_attributes *bgp_attributes_intern(struct tree *pool, const struct bgp_attributes *a) MUST_CHECK;
 void bgp_attributes_release(struct tree *pool, struct bgp_attributes *interned);
 int bgp_attributes_cmp(const struct bgp_attributes *a, const struct bgp_attributes *b);

@@ -98,7 +98,7 @@ static void wait_for_other_daemon(struct bgp_session *s, uint64_t now)
 
 void bgp_session_rejected(struct bgp_session *s, struct bgp_failure failure, uint64_t now)
 {
-        bgp_session_fail(s, NULL, failure, now);
+        bgp_session_fail(s, nullptr, failure, now);
         s->suspects_other_daemon = true;
         if (now < s->other_daemon_until)
                 wait_for_other_daemon(s, now);

@@ -53,7 +53,7 @@ static inline uint64_t bgp_timer_after(uint64_t now, uint64_t ms)
 /* ---- idle.c ---- */
 
 void bgp_session_count_connection(struct bgp_session *s, uint64_t now);
-/* Each of the others enters Idle. @notification may be NULL. */
+/* Each of the others enters Idle. @notification may be nullptr. */
 void bgp_session_enter_idle(struct bgp_session *s, const struct bgp_error *notification, uint64_t retry_at);
 /* For a connection that ends only because the next one will differ. */
 void bgp_session_restart(struct bgp_session *s, const struct bgp_error *notification, uint64_t now);

@@ -30,7 +30,7 @@ static void on_notification(struct bgp_session *s, const struct bgp_message *m, 
         if (is_rejection)
                 bgp_session_rejected(s, failure, now);
         else
-                bgp_session_fail(s, NULL, failure, now);
+                bgp_session_fail(s, nullptr, failure, now);
 }
 
 /* Compares the router's OPEN with the settings. Returns a failure of the kind BGP_FAILURE_NONE if they match. */

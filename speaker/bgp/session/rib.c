@@ -76,8 +76,8 @@ void bgp_rib_set(struct bgp_rib *rib, const struct ip_prefix *prefix, const stru
 
         if (is_repeated)
                 return;
-        *n_routes -= route->attributes != NULL;
-        *n_routes += attributes != NULL;
+        *n_routes -= route->attributes != nullptr;
+        *n_routes += attributes != nullptr;
         bgp_table_assign(&rib->table, route, attributes);
         requeue(rib, route);
 }
@@ -128,7 +128,7 @@ void bgp_rib_encode_next(struct bgp_rib *rib, const struct bgp_path *path, struc
         bool announces = first.action == ANNOUNCE;
         struct bgp_update update;
 
-        bgp_update_begin(&update, bgp_afi_of(&first.prefix.ip), path, announces ? first.attributes : NULL);
+        bgp_update_begin(&update, bgp_afi_of(&first.prefix.ip), path, announces ? first.attributes : nullptr);
         for (; node; node = tree_first(&rib->queue)) {
                 struct bgp_table_entry *route = queued_route(node);
 

@@ -15,7 +15,7 @@ struct bgp_rib { /* Starts zeroed. Other files only read @families and @n_advert
 };
 
 void bgp_rib_fini(struct bgp_rib *rib);
-/* Withdraws the route if @attributes is NULL. O(log n). */
+/* Withdraws the route if @attributes is nullptr. O(log n). */
 void bgp_rib_set(
         struct bgp_rib *rib, const struct ip_prefix *prefix, const struct bgp_attributes *attributes);
 uint32_t bgp_rib_count(const struct bgp_rib *rib, unsigned families);

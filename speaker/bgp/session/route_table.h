@@ -7,7 +7,7 @@
 
 struct bgp_table_entry {
         struct tree_node node;
-        struct bgp_attributes *attributes; /* NULL for a withdrawn route. */
+        struct bgp_attributes *attributes; /* nullptr for a withdrawn route. */
         struct ip_prefix prefix;
 
         /* Only rib.c uses these. */

@@ -77,7 +77,7 @@ static bool put_end_of_rib(struct bgp_session *s, struct buf *out)
                 return false;
         if (s->conn.end_of_rib_due == 0)
                 return false;
-        bgp_update_begin(&update, take_family(&s->conn.end_of_rib_due), NULL, NULL);
+        bgp_update_begin(&update, take_family(&s->conn.end_of_rib_due), nullptr, nullptr);
         bgp_update_end(&update, out);
         bgp_message_counts_add(&s->sent, BGP_UPDATE);
         return true;

@@ -17,17 +17,17 @@ struct bgp_session *bgp_session_new(const struct bgp_settings *settings, uint64_
 
         s->settings = *settings;
         s->rng.state = seed;
-        bgp_session_enter_idle(s, NULL, 0);
+        bgp_session_enter_idle(s, nullptr, 0);
         return s;
 }
 
 struct bgp_session *bgp_session_free(struct bgp_session *s)
 {
         if (!s)
-                return NULL;
+                return nullptr;
         bgp_rib_fini(&s->rib);
         free(s);
-        return NULL;
+        return nullptr;
 }
 
 const struct bgp_settings *bgp_session_settings(const struct bgp_session *s)
@@ -112,7 +112,7 @@ void bgp_session_configure(struct bgp_session *s, const struct bgp_settings *set
                 s->failures = 0;
                 s->is_shut_down = false;
                 s->other_daemon_until = 0;
-                bgp_session_restart(s, is_graceful ? NULL : &cease, now);
+                bgp_session_restart(s, is_graceful ? nullptr : &cease, now);
         } else if (changes_pace) {
                 bgp_session_send_keepalive(s, now);
         }
@@ -148,7 +148,7 @@ void bgp_session_stop(struct bgp_session *s, enum bgp_stop why)
 {
         struct bgp_error cease = cease_for(why);
 
-        bgp_session_enter_idle(s, bgp_session_keeps_routes(s, why) ? NULL : &cease, BGP_SESSION_NEVER);
+        bgp_session_enter_idle(s, bgp_session_keeps_routes(s, why) ? nullptr : &cease, BGP_SESSION_NEVER);
 }
 
 /* ---- timer events ---- */
@@ -165,7 +165,7 @@ static void connect_retry_timer_expires(struct bgp_session *s, uint64_t now)
 {
         if (s->state == BGP_FSM_CONNECT) {
                 bgp_session_fail(
-                        s, NULL, bgp_failure_connecting(&s->settings, BGP_STEP_CONNECT, -ETIMEDOUT), now);
+                        s, nullptr, bgp_failure_connecting(&s->settings, BGP_STEP_CONNECT, -ETIMEDOUT), now);
                 return;
         }
         assert(s->state == BGP_FSM_IDLE);
@@ -233,20 +233,21 @@ void bgp_session_connected(struct bgp_session *s, const struct bgp_link *link, u
 void bgp_session_connect_failed(struct bgp_session *s, struct bgp_failure failure, uint64_t now)
 {
         assert(s->state == BGP_FSM_CONNECT);
-        bgp_session_fail(s, NULL, failure, now);
+        bgp_session_fail(s, nullptr, failure, now);
 }
 
 void bgp_session_postpone(struct bgp_session *s, uint64_t now)
 {
         assert(s->state == BGP_FSM_CONNECT);
-        bgp_session_enter_idle(s, NULL, now + POSTPONE_MS);
+        bgp_session_enter_idle(s, nullptr, now + POSTPONE_MS);
 }
 
 void bgp_session_disconnected(struct bgp_session *s, int error, uint64_t now)
 {
         assert(s->state != BGP_FSM_IDLE);
         if (s->state == BGP_FSM_CONNECT)
-                bgp_session_fail(s, NULL, bgp_failure_connecting(&s->settings, BGP_STEP_CONNECT, error), now);
+                bgp_session_fail(
+                        s, nullptr, bgp_failure_connecting(&s->settings, BGP_STEP_CONNECT, error), now);
         else if (s->state == BGP_FSM_ESTABLISHED)
                 bgp_session_rejected(s, bgp_failure_lost(error), now);
         else
@@ -265,7 +266,7 @@ void bgp_session_path_outage(struct bgp_session *s, uint32_t outage_ms, uint64_t
         failure = bgp_failure_of(BGP_FAILURE_CONNECTION_LOST,
                 "the router acknowledged no packet for the hold time of %u s; check the router and the network",
                 hold_time_s);
-        bgp_session_fail(s, NULL, failure, now);
+        bgp_session_fail(s, nullptr, failure, now);
 }
 
 void bgp_session_bfd_down(struct bgp_session *s, uint64_t last_up, uint64_t now)

@@ -5,7 +5,7 @@
 #include "common/base/buf.h"
 #include "common/bgp/config.h"
 
-/* Logs each problem that @conf introduces, changes or fixes. @previous may be NULL. */
+/* Logs each problem that @conf introduces, changes or fixes. @previous may be nullptr. */
 void bgp_config_problems_log(
         const struct bgpconf *conf, const struct bgpconf *previous, const struct inventory *inventory);
 /* Appends one line for each invalid object, for the ConfigurationState. Past 64 of a kind, the rest is counted. */

@@ -13,7 +13,7 @@ struct bgp_peer_subject { /* What the messages are about. */
         struct event_object object;
 };
 
-/* Remembers @text, which may be NULL or "". Returns true if it is a problem other than the last one. */
+/* Remembers @text, which may be nullptr or "". Returns true if it is a problem other than the last one. */
 static bool note_problem(uint64_t *last, const char *text)
 {
         const uint64_t before = *last;

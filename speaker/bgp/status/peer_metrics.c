@@ -12,17 +12,17 @@ struct bgp_peer_sample {
 
 struct bgp_peer_series { /* The labels that a group of samples shares. */
         const char *peer;
-        const char *vrf; /* NULL if there is no such label. */
+        const char *vrf; /* nullptr if there is no such label. */
         bool exists;
 };
 
 static void write_sample(struct metrics *reg, const char *name, const struct bgp_peer_sample *sample,
         const struct bgp_peer_series *series)
 {
-        static const char *const with_vrf[] = { "peer", "vrf", NULL },
-                                 *const without_vrf[] = { "peer", NULL };
+        static const char *const with_vrf[] = { "peer", "vrf", nullptr },
+                                 *const without_vrf[] = { "peer", nullptr };
         struct metrics_family *f = metrics_family(
-                reg, sample->type, name, sample->help, series->vrf ? with_vrf : without_vrf, NULL, 0);
+                reg, sample->type, name, sample->help, series->vrf ? with_vrf : without_vrf, nullptr, 0);
 
         if (series->exists)
                 series_set(metrics_with(f, series->peer, series->vrf), (double)sample->value);
@@ -74,7 +74,7 @@ static void write_bgp(const struct bgp_peer_metrics *m, const struct bgp_session
                 { METRIC_COUNTER, "metallb_bgp_total_received", "frrk8s_bgp_total_received",
                         "BGP messages received.", s->received.total },
         };
-        const char *vrf = m->mode == BGP_MODE_NATIVE ? NULL : buf_str(&m->vrf);
+        const char *vrf = m->mode == BGP_MODE_NATIVE ? nullptr : buf_str(&m->vrf);
 
         write_samples(m, samples, ARRAY_LEN(samples),
                 &(struct bgp_peer_series){ buf_str(&m->bgp_label), vrf, exists });
@@ -122,7 +122,9 @@ void bgp_peer_metrics_init(struct bgp_peer_metrics *m, struct metrics *reg, enum
         char text[IP_TEXT_MAX];
         const char *address = bgp_peer_state_address(peer, text);
 
-        *m = (struct bgp_peer_metrics){ .reg = reg, .mode = mode, .has_bfd = peer->entry->peer.bfd != NULL };
+        *m = (struct bgp_peer_metrics){
+                .reg = reg, .mode = mode, .has_bfd = peer->entry->peer.bfd != nullptr
+        };
         if (has_brackets)
                 buf_addf(&m->bgp_label, "[%s]", address);
         else
@@ -163,5 +165,5 @@ void bgp_peer_metrics_fini(struct bgp_peer_metrics *m)
         buf_fini(&m->bgp_label);
         buf_fini(&m->bfd_label);
         buf_fini(&m->vrf);
-        *m = (struct bgp_peer_metrics){ .reg = NULL };
+        *m = (struct bgp_peer_metrics){ .reg = nullptr };
 }

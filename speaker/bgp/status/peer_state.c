@@ -25,7 +25,7 @@ const char *bgp_peer_state_why_ignored(const struct bgp_peer_state *p)
 {
         if (!p->entry->active)
                 return p->entry->error;
-        return p->refusal.text[0] != '\0' ? p->refusal.text : NULL;
+        return p->refusal.text[0] != '\0' ? p->refusal.text : nullptr;
 }
 
 static enum nodereport_session_state state_of(const struct bgp_peer_state *p)

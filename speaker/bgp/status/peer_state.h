@@ -18,7 +18,7 @@ const struct bgppeer *bgp_peer_state_spec(const struct bgp_peer_state *p);
 bool bgp_peer_state_has_address(const struct bgp_peer_state *p);
 /* Returns the router's address, or the interface of an unnumbered peer. An invalid peer may have neither. */
 const char *bgp_peer_state_address(const struct bgp_peer_state *p, char text[static IP_TEXT_MAX]);
-/* Returns why the speaker does not try to connect, or NULL. */
+/* Returns why the speaker does not try to connect, or nullptr. */
 const char *bgp_peer_state_why_ignored(const struct bgp_peer_state *p);
 /* Returns the peer's part of the node report, with its texts in @a. @since_s is session.since_ms as Unix time. */
 struct nodereport_session bgp_peer_state_report(

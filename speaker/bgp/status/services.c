@@ -91,7 +91,7 @@ static void on_leftovers(void *ctx, bool ok)
         struct bgp_services *s = ctx;
         const bool has_leftovers = ok && informer_count(list_once_informer(s->leftovers, 0)) > 0;
 
-        list_once_close(TAKE(s->leftovers), NULL, NULL);
+        list_once_close(TAKE(s->leftovers), nullptr, nullptr);
         if (has_leftovers)
                 open_writer(s);
 }
@@ -124,7 +124,7 @@ void bgp_services_set_complete(struct bgp_services *s)
 void bgp_services_set_pod_uid(struct bgp_services *s, const char *uid)
 {
         assert(!s->pod_uid);
-        s->pod_uid = uid ? xstrdup(uid) : NULL;
+        s->pod_uid = uid ? xstrdup(uid) : nullptr;
         s->is_pod_known = true;
         update_writer(s);
 }
@@ -132,9 +132,9 @@ void bgp_services_set_pod_uid(struct bgp_services *s, const char *uid)
 void bgp_services_close(struct bgp_services *s)
 {
         if (s->leftovers)
-                list_once_close(TAKE(s->leftovers), NULL, NULL);
+                list_once_close(TAKE(s->leftovers), nullptr, nullptr);
         if (s->writer)
-                service_status_close(TAKE(s->writer), NULL, NULL);
+                service_status_close(TAKE(s->writer), nullptr, nullptr);
         free(TAKE(s->pod_uid));
 }
 

@@ -21,7 +21,7 @@ struct bgp_services { /* Set `conf`, and the rest to zero. */
         int write_error; /* Why ServiceBGPStatus objects cannot be written, or 0. */
 
         /* These fields are private. */
-        struct service_status_writer *writer; /* NULL until there is an object to write or to delete. */
+        struct service_status_writer *writer; /* nullptr until there is an object to write or to delete. */
         struct list_once *leftovers; /* The search for the objects of an earlier speaker on this node. */
         char *pod_uid;
         bool is_pod_known, is_complete;

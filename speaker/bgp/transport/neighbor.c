@@ -25,7 +25,7 @@ struct bgp_neighbor {
         const struct bgp_settings *settings; /* The session's. */
         struct ip local, remote; /* Of the latest attempt. */
 
-        /* Each of these may be NULL. */
+        /* Each of these may be nullptr. */
         struct bgp_connection *connection;
         struct router_discovery *discovery;
         struct bfd_client *bfd;
@@ -55,7 +55,7 @@ static void report(struct bgp_neighbor *n, enum bgp_status_change at_least)
 
         bgp_session_get_status(n->session, &status);
         status.remote = n->remote;
-        status.has_bfd = n->bfd != NULL;
+        status.has_bfd = n->bfd != nullptr;
         if (n->bfd)
                 bfd_client_status(n->bfd, &status.bfd);
         if (bgp_status_compare(&n->reported, &status) < at_least)

@@ -36,7 +36,7 @@ bool bgp_other_daemon_matches(const struct bgp_endpoints *e, const char *line)
                 return false;
         if (strcmp(state, ESTABLISHED) != 0)
                 return false;
-        is_bgp = strtoul(remote_port, NULL, 16) == e->port || strtoul(local_port, NULL, 16) == BGP_PORT;
+        is_bgp = strtoul(remote_port, nullptr, 16) == e->port || strtoul(local_port, nullptr, 16) == BGP_PORT;
         return is_bgp && is_address(local, &e->local) && is_address(remote, &e->remote);
 }
 

@@ -14,7 +14,7 @@ static struct bgp_shared_session *find_sharable(
         for (struct bgp_shared_session *s = LIST_FIRST(all); s; s = LIST_NEXT(s, link))
                 if (bgp_settings_can_share(&s->settings, settings))
                         return s;
-        return NULL;
+        return nullptr;
 }
 
 static struct bgp_shared_session *find_or_add(struct bgp_sharing *all, const struct bgp_settings *settings)
@@ -87,7 +87,7 @@ void bgp_sharing_assign(
         for (size_t i = 0; i < n; i++) {
                 if (users[i].is_deleted)
                         yield_to_successor(&users[i], users, n);
-                users[i].session = users[i].wants_session ? find_sharable(all, &users[i].settings) : NULL;
+                users[i].session = users[i].wants_session ? find_sharable(all, &users[i].settings) : nullptr;
                 if (users[i].session)
                         use(&users[i], i);
         }

@@ -23,7 +23,7 @@ struct bgp_sharing_user {
         /* It gets the settings of a user with the same ends that is not, so that the two do not compete. */
         bool is_deleted;
         struct bgp_settings settings;
-        struct bgp_shared_session *session; /* The result, or NULL. */
+        struct bgp_shared_session *session; /* The result, or nullptr. */
 };
 
 /* Adds, updates and removes peers of @thread, so that each user has its session. The caller must then set or withdraw

@@ -188,7 +188,7 @@ static int start(struct bgp_thread *t, uv_loop_t *control)
         r = bgp_thread_start(t);
         if (r < 0) {
                 t->is_joined = true;
-                bgp_thread_close(t, NULL, NULL);
+                bgp_thread_close(t, nullptr, nullptr);
                 return r;
         }
         (void)uv_timer_start(&t->heartbeat, on_heartbeat, HEARTBEAT_MS, HEARTBEAT_MS);

@@ -46,8 +46,8 @@ void bgp_thread_update_peer(struct bgp_thread_peer *peer, const struct bgp_setti
 /* Sends a Cease, so that the router drops the routes at once. @peer becomes invalid, and gets no more status. */
 void bgp_thread_remove_peer(struct bgp_thread_peer *peer);
 
-/* Announces or replaces a route, or withdraws it if @attributes is NULL, in O(log n). Repeating a call sends
- * nothing. A route of a family that the session lacks is kept, but not sent. */
+/* Announces or replaces a route, or withdraws it if @attributes is nullptr, in O(log n). Repeating a call
+ * sends nothing. A route of a family that the session lacks is kept, but not sent. */
 void bgp_thread_set_route(struct bgp_thread_peer *peer, const struct ip_prefix *prefix,
         const struct bgp_attributes *attributes);
 /* Declares that @peer has been given all its routes. Until then the speaker sends no End-of-RIB, at which the router

@@ -52,14 +52,14 @@ static void close_bfd(void *object)
 {
         struct bgp_context *context = object;
 
-        bfd_close(context->bfd, NULL, NULL);
+        bfd_close(context->bfd, nullptr, nullptr);
 }
 
 static void begin_exit(struct bgp_thread *t)
 {
         struct bgp_thread_peer *peer;
 
-        if (!closer_begin(&t->context.closer, NULL, NULL))
+        if (!closer_begin(&t->context.closer, nullptr, nullptr))
                 return;
         TAILQ_FOREACH (peer, &t->running, running_link)
                 bgp_neighbor_close(peer->neighbor, t->exit_reason);
@@ -130,13 +130,13 @@ static int start_with_loop(struct bgp_thread *t)
                 return r;
         r = worker_start(&t->thread, thread_main, t);
         if (r < 0)
-                uv_close((uv_handle_t *)&t->wake, NULL);
+                uv_close((uv_handle_t *)&t->wake, nullptr);
         return r;
 }
 
 int bgp_thread_start(struct bgp_thread *t)
 {
-        int r = uv_random(NULL, NULL, &t->context.rng, sizeof(t->context.rng), 0, NULL);
+        int r = uv_random(nullptr, nullptr, &t->context.rng, sizeof(t->context.rng), 0, nullptr);
 
         if (r < 0)
                 return r;

@@ -52,13 +52,13 @@ static const char *name_of(unsigned code, unsigned subcode)
 {
         bool is_listed = code < ARRAY_LEN(names) && subcode < ARRAY_LEN(names[0]);
 
-        return is_listed ? names[code][subcode] : NULL;
+        return is_listed ? names[code][subcode] : nullptr;
 }
 
 static void add_names(struct buf *out, unsigned code, unsigned subcode)
 {
         const char *name = name_of(code, 0);
-        const char *detail = subcode > 0 ? name_of(code, subcode) : NULL;
+        const char *detail = subcode > 0 ? name_of(code, subcode) : nullptr;
 
         buf_addf(out, "%u/%u (%s", code, subcode, name ? name : "unknown");
         if (detail)

@@ -29,7 +29,7 @@ static int check_header(const uint8_t header[static BGP_HEADER_LEN], struct bgp_
         bool is_known = type >= BGP_OPEN && type <= BGP_ROUTE_REFRESH;
 
         if (memcmp(header, marker, sizeof(marker)) != 0)
-                return bgp_error_set(e, BGP_ERROR_NOT_SYNCHRONIZED, NULL, 0);
+                return bgp_error_set(e, BGP_ERROR_NOT_SYNCHRONIZED, nullptr, 0);
         if (!is_known)
                 return bgp_error_set(e, BGP_ERROR_BAD_MESSAGE_TYPE, &type, 1);
         if (!is_valid_length(type, (size_t)length))

@@ -176,17 +176,17 @@ static int read_parameters(struct bgp_open *open, struct bgp_reader body, struct
                 (void)bgp_read(&body, 2);
         length = bgp_read(&body, length_octets);
         if (length != body.len)
-                return bgp_error_set(e, BGP_ERROR_MALFORMED_OPEN, NULL, 0);
+                return bgp_error_set(e, BGP_ERROR_MALFORMED_OPEN, nullptr, 0);
         while (body.len > 0) {
                 uint32_t type = bgp_read(&body, 1);
                 struct bgp_reader value = bgp_read_sized(&body, length_octets);
 
                 if (body.overrun)
-                        return bgp_error_set(e, BGP_ERROR_MALFORMED_OPEN, NULL, 0);
+                        return bgp_error_set(e, BGP_ERROR_MALFORMED_OPEN, nullptr, 0);
                 if (type != PARAMETER_CAPABILITIES)
-                        return bgp_error_set(e, BGP_ERROR_UNSUPPORTED_PARAMETER, NULL, 0);
+                        return bgp_error_set(e, BGP_ERROR_UNSUPPORTED_PARAMETER, nullptr, 0);
                 if (!read_capabilities(open, value))
-                        return bgp_error_set(e, BGP_ERROR_MALFORMED_OPEN, NULL, 0);
+                        return bgp_error_set(e, BGP_ERROR_MALFORMED_OPEN, nullptr, 0);
         }
         return 0;
 }
@@ -205,12 +205,12 @@ int bgp_open_decode(struct bgp_open *ret, struct bgp_reader body, struct bgp_err
         if (read_parameters(&open, body, e) < 0)
                 return ERR_MALFORMED;
         if (open.asn == 0) /* RFC 7607 */
-                return bgp_error_set(e, BGP_ERROR_BAD_PEER_AS, NULL, 0);
+                return bgp_error_set(e, BGP_ERROR_BAD_PEER_AS, nullptr, 0);
         is_hold_time_valid = open.hold_time_s == 0 || open.hold_time_s >= 3;
         if (!is_hold_time_valid)
-                return bgp_error_set(e, BGP_ERROR_UNACCEPTABLE_HOLD_TIME, NULL, 0);
+                return bgp_error_set(e, BGP_ERROR_UNACCEPTABLE_HOLD_TIME, nullptr, 0);
         if (open.identifier == 0) /* RFC 6286 */
-                return bgp_error_set(e, BGP_ERROR_BAD_IDENTIFIER, NULL, 0);
+                return bgp_error_set(e, BGP_ERROR_BAD_IDENTIFIER, nullptr, 0);
         *ret = open;
         return 0;
 }

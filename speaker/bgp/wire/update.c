@@ -239,6 +239,6 @@ int bgp_update_check(struct bgp_reader body, struct bgp_error *e)
         (void)bgp_read_sized(&body, 2); /* Withdrawn Routes */
         (void)bgp_read_sized(&body, 2); /* Path Attributes */
         if (body.overrun)
-                return bgp_error_set(e, BGP_ERROR_MALFORMED_ATTRIBUTE_LIST, NULL, 0);
+                return bgp_error_set(e, BGP_ERROR_MALFORMED_ATTRIBUTE_LIST, nullptr, 0);
         return 0;
 }

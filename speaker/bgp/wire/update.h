@@ -20,11 +20,11 @@ struct bgp_path { /* The path attributes that are the same for all routes of a s
 
 struct bgp_update { /* An UPDATE that is being filled with prefixes. The members are private. */
         enum bgp_afi afi;
-        const struct bgp_next_hop *next_hop; /* NULL in a withdrawal. */
+        const struct bgp_next_hop *next_hop; /* nullptr in a withdrawal. */
         struct buf attributes, prefixes;
 };
 
-/* Begins an announcement, or a withdrawal if @attributes is NULL. Borrows @path until bgp_update_end(). A
+/* Begins an announcement, or a withdrawal if @attributes is nullptr. Borrows @path until bgp_update_end(). A
  * withdrawal without prefixes is the End-of-RIB marker (RFC 4724 section 2). */
 void bgp_update_begin(struct bgp_update *u, enum bgp_afi afi, const struct bgp_path *path,
         const struct bgp_attributes *attributes);

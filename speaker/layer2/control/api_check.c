@@ -19,7 +19,7 @@ struct api_check {
         struct kube *kube;
         void (*on_result)(void *ctx, bool reachable);
         void *ctx;
-        struct kube_request *request; /* NULL if no check is running. */
+        struct kube_request *request; /* nullptr if no check is running. */
         uv_timer_t timer;
         struct closer closer;
 };
@@ -28,7 +28,7 @@ static void on_done(void *ctx, const struct kube_response *res)
 {
         struct api_check *a = ctx;
 
-        a->request = NULL;
+        a->request = nullptr;
         if (!closer_finish_job(&a->closer))
                 return;
         (void)uv_timer_stop(&a->timer);

@@ -54,7 +54,7 @@ void l2adv_errors_logged_free(struct l2adv_errors_logged **state)
                 free(s->message);
                 free(s);
         }
-        *state = NULL;
+        *state = nullptr;
 }
 
 static void remember(struct l2adv_errors_logged **state, const char *name, const char *message)
@@ -76,7 +76,7 @@ void l2adv_errors_check(
         const struct diagnose_l2adv_input cluster = {
                 .pools = p, .n_pools = n_pools, .l2advs = a, .n_l2advs = n_l2advs, .nodes_known = false
         };
-        struct l2adv_errors_logged *now = NULL;
+        struct l2adv_errors_logged *now = nullptr;
         struct diagnose_l2adv_result result;
 
         for (size_t i = 0; i < MIN(n_l2advs, (size_t)CHECKED_L2ADVS_MAX); i++) {

@@ -20,7 +20,8 @@ struct l2control_conf { /* Copied by l2control_new(). The strings are borrowed. 
         uint32_t failover_ms;
         uint16_t memberlist_port;
         const char *state_file_path; /* Path of the state file; see warm_start_conf.path. */
-        const char *unusable; /* Why layer 2 cannot work at all, as the readiness message; NULL if it can. */
+        /* Why layer 2 cannot work at all, as the readiness message; nullptr if it can. */
+        const char *unusable;
         /* Memberlist is enabled: the dataplane thread reports which nodes are alive (DATAPLANE_MEMBERS), and
          * each desired VIP has a candidate list. Otherwise every Node must run a speaker. */
         bool use_memberlist;

@@ -75,7 +75,7 @@ void node_addresses_update(struct node_addresses *a, const struct informer *node
         struct l2members *members)
 {
         CLEANUP(builder_fini) struct node_addresses_builder b = { .members = members };
-        const struct informer *pods = peers ? peers_informer(peers) : NULL;
+        const struct informer *pods = peers ? peers_informer(peers) : nullptr;
 
         if (pods && !informer_is_synced(pods))
                 return;

@@ -22,8 +22,8 @@ struct node_addresses { /* Zero-initialize the fields that the caller does not s
         uint64_t digest; /* Of the last list; 0 for an empty one. */
 };
 
-/* Builds the list. Does nothing until the speaker Pods are known. @peers is NULL without memberlist. */
+/* Builds the list. Does nothing until the speaker Pods are known. @peers is nullptr without memberlist. */
 void node_addresses_update(struct node_addresses *a, const struct informer *nodes, const struct peers *peers,
         struct l2members *members);
-/* True if this update of a Node may change the list. @old or @now may be NULL. */
+/* True if this update of a Node may change the list. @old or @now may be nullptr. */
 bool node_addresses_differ(const struct object *old, const struct object *now);

@@ -28,5 +28,5 @@ struct node_watch_conf { /* Copied by node_watch_new(). The pointers are borrowe
 
 struct node_watch *node_watch_new(const struct node_watch_conf *conf) MUST_CHECK;
 void node_watch_close(struct node_watch *w, void (*closed)(void *ctx), void *ctx);
-/* Call when the Nodes or the speakers have changed. Accepts NULL. */
+/* Call when the Nodes or the speakers have changed. Accepts nullptr. */
 void node_watch_mark_dirty(struct node_watch *w);

@@ -26,11 +26,11 @@ static const struct ip *address_of(const struct peers *p, const struct object *o
         const bool is_over = pod_proof_is_finished(pod) && !pod->meta.deleting;
 
         if (is_over)
-                return NULL;
+                return nullptr;
         for (size_t i = 0; i < pod->n_ips; i++)
                 if (pod->ips[i].family == p->conf.family)
                         return &pod->ips[i];
-        return NULL;
+        return nullptr;
 }
 
 struct peer_ip_list {
@@ -59,7 +59,7 @@ static int add_pod_ip(void *ctx, const struct object *o)
 static void on_timer(uv_timer_t *t)
 {
         struct peers *p = container_of(t, struct peers, timer);
-        struct peer_ip_list l = { .p = p, .now_s = time(NULL) };
+        struct peer_ip_list l = { .p = p, .now_s = time(nullptr) };
 
         if (p->closer.closing || !informer_is_synced(p->conf.pods->informer))
                 return;
@@ -117,7 +117,7 @@ const char *peers_find_uid(const struct peers *p, const char *node, const char *
         struct peers_search s = { .node = node, .name = name };
 
         (void)informer_each(p->conf.pods->informer, count_on_node, &s); /* count_on_node() never fails. */
-        return s.n == 1 ? s.uid : NULL;
+        return s.n == 1 ? s.uid : nullptr;
 }
 
 void peers_close(struct peers *p, void (*closed)(void *ctx), void *ctx)

@@ -21,8 +21,9 @@ struct peers_conf { /* Copied by peers_new(). */
 /* Returns the result of speaker_pods_start(). After a failure, *ret must still be passed to peers_close(). */
 int peers_new(struct peers **ret, const struct peers_conf *conf) MUST_CHECK;
 const struct informer *peers_informer(const struct peers *p); /* The cache of the speaker Pods. */
-/* Returns the UID of the only unfinished speaker Pod on @node that has this @name, where "" matches every name.
- * Returns NULL if there is none or there are several. The string is valid until the loop runs again. */
+/* Returns the UID of the only unfinished speaker Pod on @node that has this @name, where "" matches every
+ * name. Returns nullptr if there is none or there are several. The string is valid until the loop runs
+ * again. */
 const char *peers_find_uid(const struct peers *p, const char *node, const char *name);
 /* Must be called before kube_close(). */
 void peers_close(struct peers *p, void (*closed)(void *ctx), void *ctx);

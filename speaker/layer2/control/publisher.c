@@ -25,7 +25,7 @@ struct desired *publisher_next(
         uint64_t digest;
 
         if (now_ms < publisher_deadline(p))
-                return NULL;
+                return nullptr;
         d = l2view_next_desired(view);
         d->incomplete = incomplete;
         p->is_needed = false;

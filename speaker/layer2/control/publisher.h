@@ -12,6 +12,6 @@ struct publisher { /* Zero-initialize before use. */
 };
 
 uint64_t publisher_deadline(const struct publisher *p); /* UINT64_MAX if no set is needed. */
-/* Returns the set to publish now, or NULL. @incomplete is desired.incomplete. */
+/* Returns the set to publish now, or nullptr. @incomplete is desired.incomplete. */
 struct desired *publisher_next(struct publisher *p, struct l2view *view, bool incomplete, size_t n_services,
         uint64_t now_ms) MUST_CHECK;

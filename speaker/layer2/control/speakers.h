@@ -18,11 +18,11 @@ struct speakers { /* Zero-initialize, and set the first four fields, which are b
         struct members members;
         struct l2members alive;
         struct speaker_nodes nodes;
-        struct peers *peers; /* NULL if memberlist is disabled. */
+        struct peers *peers; /* nullptr if memberlist is disabled. */
         struct pod_reader *pod_reader;
         struct node_addresses addresses;
         bool addresses_dirty; /* The Nodes, the members or the speaker Pods have changed. */
-        struct node_watch *node_watch; /* NULL without --report-dead-nodes. */
+        struct node_watch *node_watch; /* nullptr without --report-dead-nodes. */
 };
 
 int speakers_open(struct speakers *s) MUST_CHECK; /* Call speakers_close() after a failure too. */

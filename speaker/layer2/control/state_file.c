@@ -124,7 +124,7 @@ static bool next_token(struct state_file_span *line, struct state_file_span *ret
         space = memchr(line->p, ' ', line->len);
         *ret = (struct state_file_span){ line->p, space ? (size_t)(space - line->p) : line->len };
         line->len -= space ? ret->len + 1 : ret->len;
-        line->p = space ? space + 1 : NULL;
+        line->p = space ? space + 1 : nullptr;
         return true;
 }
 
@@ -211,25 +211,25 @@ static bool has_checksum(const char *text, const char *end)
 }
 
 /* Finds the final line "end <n> <checksum>" of @text. Returns the start of that line and stores n in @ret_n.
- * Returns NULL if the line is missing or the checksum is wrong. */
+ * Returns nullptr if the line is missing or the checksum is wrong. */
 static const char *find_trailer(const char *text, size_t len, size_t *ret_n)
 {
         const char *end, *p;
 
         if (len < SUM_DIGITS + 1 || text[len - 1] != '\n')
-                return NULL;
+                return nullptr;
         end = text + len - 1 - SUM_DIGITS; /* The end of the bytes that the checksum covers. */
         if (!has_checksum(text, end))
-                return NULL;
+                return nullptr;
         for (p = end - 1; p > text && p[-1] != '\n'; p--)
                 continue;
         if (p <= text || (size_t)(end - p) < strlen(END) + 2 || memcmp(p, END, strlen(END)) != 0 ||
                 end[-1] != ' ')
-                return NULL;
+                return nullptr;
         *ret_n = 0;
         for (const char *d = p + strlen(END); d < end - 1; d++) {
                 if (*d < '0' || *d > '9' || *ret_n > STATE_FILE_BYTES_MAX)
-                        return NULL;
+                        return nullptr;
                 *ret_n = *ret_n * 10 + (size_t)(*d - '0');
         }
         return p;
@@ -237,7 +237,7 @@ static const char *find_trailer(const char *text, size_t len, size_t *ret_n)
 
 int state_file_parse(struct state_file **ret, const char *text, size_t len, struct err *e)
 {
-        CLEANUP(state_file_freep) struct state_file *s = NULL;
+        CLEANUP(state_file_freep) struct state_file *s = nullptr;
         struct state_file_reader r;
         const char *end;
         size_t n;
@@ -267,8 +267,8 @@ int state_file_parse(struct state_file **ret, const char *text, size_t len, stru
 struct state_file *state_file_free(struct state_file *s)
 {
         if (!s)
-                return NULL;
+                return nullptr;
         (void)arena_free(s->arena);
         free(s);
-        return NULL;
+        return nullptr;
 }

@@ -31,13 +31,13 @@ static bool lost_shared_interface(
         return false;
 }
 
-/* Updates the state @v for the VIP's new entry @now. @old is the previous entry, or NULL for a new
+/* Updates the state @v for the VIP's new entry @now. @old is the previous entry, or nullptr for a new
  * VIP. */
 static void update_vip_state(struct dataplane_loop *l, struct dataplane_vip *v, const struct desired_vip *old,
         const struct desired_vip *now)
 {
         if (!old) {
-                *v = (struct dataplane_vip){ .counters = NULL };
+                *v = (struct dataplane_vip){ .counters = nullptr };
                 l->vips.n_of_family[family_index(&now->ip)]++;
         } else if (gained_interface(old, now) || lost_shared_interface(l, old, now)) {
                 /* The schedule ignores a VIP that this node does not own. */
@@ -61,7 +61,7 @@ static void put_vip(struct dataplane_loop *l, const struct desired_vip *now)
                                  old = found ? *found : *now;
         size_t at = desired_put(l->vips.desired, now);
 
-        update_vip_state(l, &l->vips.v[at], found ? &old : NULL, now);
+        update_vip_state(l, &l->vips.v[at], found ? &old : nullptr, now);
         failover_put_vip(l->failover_io.failover, at, !found, uv_now(l->uv));
         filters_put_vip(&l->filters, at);
 }

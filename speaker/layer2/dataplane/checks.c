@@ -43,9 +43,9 @@ static bool allow_query(void *ctx, const struct ip *ip)
 
 const struct linktab_link *checks_get_link(const struct dataplane_checks *c, unsigned ifindex)
 {
-        const struct dataplane_iface *iface = c->reach ? ifaces_find(c->ifaces, ifindex) : NULL;
+        const struct dataplane_iface *iface = c->reach ? ifaces_find(c->ifaces, ifindex) : nullptr;
 
-        return iface && iface->running ? iface->link : NULL;
+        return iface && iface->running ? iface->link : nullptr;
 }
 
 bool checks_send(struct dataplane_checks *c, const struct failover_check *check)
@@ -59,7 +59,7 @@ bool checks_send(struct dataplane_checks *c, const struct failover_check *check)
         case FAILOVER_CHECK_SYN: return reach_syn(c->reach, l, to->mac, &to->ip, to->port, check->token);
         case FAILOVER_CHECK_ECHO:
                 return reach_echo(
-                        c->reach, l, to->mac, to->ip.family == IP_NONE ? NULL : &to->ip, check->token);
+                        c->reach, l, to->mac, to->ip.family == IP_NONE ? nullptr : &to->ip, check->token);
         case FAILOVER_CHECK_RESOLVE: return reach_resolve(c->reach, l, &to->ip, check->token);
         case FAILOVER_CHECK_WITNESSES: return reach_witnesses(c->reach, l, check->token);
         }

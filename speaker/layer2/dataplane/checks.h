@@ -18,7 +18,7 @@ struct dataplane_checks {
         const struct dataplane_ifaces *ifaces;
         struct dataplane_announcer *announcer;
         uint32_t witness_query_ms;
-        struct reach *reach; /* NULL while there are no VIPs. */
+        struct reach *reach; /* nullptr while there are no VIPs. */
         struct node_macs *node_macs;
         uv_timer_t sweep_timer; /* Runs while node_macs is sweeping. */
         /* The earliest time at which a sweep reads the kernel's neighbor table again. */
@@ -32,7 +32,7 @@ void checks_close(struct dataplane_checks *c, struct closer *closer);
 void checks_fini(struct dataplane_checks *c);
 /* Keeps the sockets open only while there are VIPs, because their filters see every packet of the node. */
 void checks_sync_sockets(struct dataplane_checks *c, struct closer *closer);
-/* Returns NULL if nothing can be sent on the interface. */
+/* Returns nullptr if nothing can be sent on the interface. */
 const struct linktab_link *checks_get_link(const struct dataplane_checks *c, unsigned ifindex);
 /* For these two, see the callbacks `check` and `is_gateway` of failover_conf. */
 bool checks_send(struct dataplane_checks *c, const struct failover_check *check);

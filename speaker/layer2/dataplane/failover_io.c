@@ -71,7 +71,7 @@ static void on_send(void *ctx, const struct failover_route *to, const uint8_t *b
 {
         CLEANUP(buf_fini) struct buf sealed = BUF_INIT;
         struct failover_io *io = ctx;
-        struct memberlist *ml = io->membership ? membership_transport(io->membership) : NULL;
+        struct memberlist *ml = io->membership ? membership_transport(io->membership) : nullptr;
 
         if (!ml)
                 return;
@@ -143,7 +143,7 @@ static bool ends_probing(const struct failover_event *ev)
         case FAILOVER_EVENT_ACQUIRED:
         case FAILOVER_EVENT_BLOCKED:
         case FAILOVER_EVENT_CONFLICT: return true;
-        case FAILOVER_EVENT_REASSIGNED: return ev->node != NULL;
+        case FAILOVER_EVENT_REASSIGNED: return ev->node != nullptr;
         default: return false;
         }
 }
@@ -175,7 +175,7 @@ static void on_event(void *ctx, const struct failover_event *ev)
         struct failover_io *io = ctx;
         const struct desired_vip *v = desired_find(io->vips->desired, &ev->ip);
         const struct dataplane_iface *iface =
-                v ? ifaces_find(io->ifaces, io->vips->v[vips_index(io->vips, v)].claim_ifindex) : NULL;
+                v ? ifaces_find(io->ifaces, io->vips->v[vips_index(io->vips, v)].claim_ifindex) : nullptr;
 
         notify_probe_result(io, ev);
         if (iface)
@@ -339,7 +339,7 @@ void failover_io_init(
 {
         const struct failover_conf machine = {
                 .node = conf->node ? conf->node : "",
-                .use_memberlist = conf->gossip != NULL,
+                .use_memberlist = conf->gossip != nullptr,
                 .require_subnet = conf->require_subnet,
                 .policy = conf->policy,
                 .probes = conf->probes,

@@ -19,7 +19,7 @@ struct failover_io {
         struct dataplane_groups *groups;
         struct dataplane_announcer *announcer;
         struct dataplane_checks *checks;
-        struct membership *membership; /* NULL if memberlist is disabled. */
+        struct membership *membership; /* nullptr if memberlist is disabled. */
         struct node_status *node_status;
         bool require_subnet;
         bool owned_changed; /* The VIPs for which this node replies have changed since the last tick. */

@@ -52,7 +52,7 @@ static bool needs_group(const struct dataplane_vips *vips, size_t vip)
 
 void groups_sync(struct dataplane_groups *g)
 {
-        struct mcast_membership *v = NULL;
+        struct mcast_membership *v = nullptr;
         size_t n = 0, cap = 0;
 
         if (!g->dirty && !g->ifaces->groups_changed)

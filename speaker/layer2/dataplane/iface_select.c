@@ -19,13 +19,13 @@ struct dataplane_iface *ifaces_find(const struct dataplane_ifaces *t, unsigned i
                 else
                         hi = mid;
         }
-        return NULL;
+        return nullptr;
 }
 
-/* Returns the most specific known route for @ip, or NULL. */
+/* Returns the most specific known route for @ip, or nullptr. */
 static const struct ifaces_route *find_route(const struct dataplane_ifaces *t, const struct ip *ip)
 {
-        const struct ifaces_route *best = NULL;
+        const struct ifaces_route *best = nullptr;
 
         for (const struct ifaces_route *r = t->routes; r < t->routes + t->n_routes; r++) {
                 const bool applies = r->index != 0 && ip_prefix_has(&r->prefix, ip);
@@ -50,11 +50,11 @@ static uint64_t iface_rank(const struct dataplane_iface *iface, const struct ip 
                 !is_routed;
 }
 
-/* Returns the interface with the lowest rank for @v among those that @qualifies accepts, or NULL. */
+/* Returns the interface with the lowest rank for @v among those that @qualifies accepts, or nullptr. */
 static const struct dataplane_iface *find_best(const struct dataplane_ifaces *t, const struct desired_vip *v,
         bool (*qualifies)(const struct desired_vip *v, const struct dataplane_iface *iface))
 {
-        const struct dataplane_iface *best = NULL;
+        const struct dataplane_iface *best = nullptr;
         uint64_t best_rank = UINT64_MAX;
 
         for (size_t i = 0; i < t->n; i++) {
@@ -115,7 +115,7 @@ const struct ip *iface_address(const struct dataplane_iface *iface)
         for (size_t i = 0; i < iface->link->n_addrs; i++)
                 if (!ip_is_link_local(&iface->link->addrs[i].ip))
                         return &iface->link->addrs[i].ip;
-        return NULL;
+        return nullptr;
 }
 
 static bool is_usable_for(const struct desired_vip *v, const struct dataplane_iface *iface)
@@ -171,7 +171,7 @@ bool iface_is_client_facing(const struct desired_vip *v, const struct dataplane_
 
 bool ifaces_is_local_mac(const struct dataplane_ifaces *t, const uint8_t mac[static 6])
 {
-        return linktab_by_mac(netlink_monitor_table(t->links), mac) != NULL;
+        return linktab_by_mac(netlink_monitor_table(t->links), mac) != nullptr;
 }
 
 bool ifaces_any_socket_opening(const struct dataplane_ifaces *t)

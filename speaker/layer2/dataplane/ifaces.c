@@ -59,7 +59,7 @@ static void on_socket_state(void *ctx, bool open, const char *message)
         struct dataplane_iface_family *fam = ctx;
         struct dataplane_ifaces *t = fam->iface->table;
 
-        fam->failed = message != NULL;
+        fam->failed = message != nullptr;
         if (!open && !message)
                 series_add(t->metrics->reopened, 1);
         if (message)

@@ -29,7 +29,7 @@ struct dataplane_filter { /* The packet filter of one address family. */
 
 struct dataplane_iface_family { /* The state of one interface for one address family. */
         struct dataplane_iface *iface;
-        /* The packet socket; NULL if no VIP of this family is allowed on the interface. */
+        /* The packet socket; nullptr if no VIP of this family is allowed on the interface. */
         struct packet_socket *socket;
         bool scheduled; /* The interface is in the announcement schedule. */
         bool failed; /* The required packet socket currently cannot be opened. */
@@ -107,7 +107,7 @@ struct dataplane_ifaces {
 int ifaces_init(struct dataplane_ifaces *t, struct err *e) MUST_CHECK;
 void ifaces_close(struct dataplane_ifaces *t);
 void ifaces_fini(struct dataplane_ifaces *t);
-/* Takes ownership of @x, which may be NULL. */
+/* Takes ownership of @x, which may be nullptr. */
 void ifaces_set_exclude(struct dataplane_ifaces *t, struct exclude *x);
 /* Adds the usable links that are new, and sets `gone` on the interfaces that are no longer usable. Returns false if
  * the link table is still incomplete. Otherwise ifaces_update() must follow. */
@@ -144,7 +144,7 @@ static inline bool iface_is_allowed(const struct desired_vip *v, const struct da
         return desired_vip_allows(v, iface->name);
 }
 
-/* Returns NULL if the dataplane does not use the interface. */
+/* Returns nullptr if the dataplane does not use the interface. */
 struct dataplane_iface *ifaces_find(const struct dataplane_ifaces *t, unsigned index);
 /* Covers unused interfaces too. */
 bool ifaces_is_local_mac(const struct dataplane_ifaces *t, const uint8_t mac[static 6]);
@@ -156,7 +156,7 @@ unsigned ifaces_primary_index(const struct dataplane_ifaces *t, const struct des
 /* Returns this node's best interface for the VIP, as the failover state machine needs it. */
 struct failover_link ifaces_best_link(
         const struct dataplane_ifaces *t, const struct desired_vip *v, bool require_subnet);
-/* Returns an address of the interface that is not link-local, or NULL. */
+/* Returns an address of the interface that is not link-local, or nullptr. */
 const struct ip *iface_address(const struct dataplane_iface *iface);
 /* True if @v is allowed on @iface, and @iface can send frames of that address family now. */
 bool iface_can_announce(const struct desired_vip *v, const struct dataplane_iface *iface);

@@ -384,7 +384,7 @@ int dataplane_loop_new(struct dataplane_loop **ret, uv_loop_t *uv, const struct 
         const struct dataplane_conf complete = with_defaults(*conf);
         struct dataplane_seeds seeds;
         struct dataplane_loop *l;
-        int r = uv_random(NULL, NULL, &seeds, sizeof(seeds), 0, NULL);
+        int r = uv_random(nullptr, nullptr, &seeds, sizeof(seeds), 0, nullptr);
 
         if (r < 0)
                 return err_set(e, r, "layer 2 cannot start: %s", err_name(r));
@@ -395,7 +395,7 @@ int dataplane_loop_new(struct dataplane_loop **ret, uv_loop_t *uv, const struct 
         closer_init(&l->closer, destroy, l);
         r = start(l, &complete, &seeds, e);
         if (r < 0) {
-                dataplane_loop_close(l, NULL, NULL);
+                dataplane_loop_close(l, nullptr, nullptr);
                 return r;
         }
         ifaces_set_exclude(&l->ifaces, exclude);

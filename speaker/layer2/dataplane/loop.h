@@ -18,7 +18,7 @@ struct dataplane_loop {
         struct dataplane_groups groups;
         struct dataplane_announcer announcer;
         struct dataplane_checks checks;
-        struct membership *membership; /* NULL if memberlist is disabled, and once the loop is closing. */
+        struct membership *membership; /* nullptr if memberlist is disabled, and once the loop is closing. */
         struct node_status node_status;
         struct failover_io failover_io;
         struct selftest_io selftest_io;
@@ -34,15 +34,15 @@ struct dataplane_loop {
         struct closer closer;
 };
 
-/* Does not use the fields exclude_file and heartbeat_ms of @conf. @exclude lists the interfaces to exclude and may be
- * NULL; the loop takes ownership of it on success.
+/* Does not use the fields exclude_file and heartbeat_ms of @conf. @exclude lists the interfaces to exclude
+ * and may be nullptr; the loop takes ownership of it on success.
  *
- * conf->on_event runs on the loop's thread, and never from within this call. DATAPLANE_LINKS, DATAPLANE_MEMBERS and
- * DATAPLANE_NODE_STATUS carry no data: they mean that the result of the corresponding dataplane_loop_get_*()
- * function has changed.
+ * conf->on_event runs on the loop's thread, and never from within this call. DATAPLANE_LINKS,
+ * DATAPLANE_MEMBERS and DATAPLANE_NODE_STATUS carry no data: they mean that the result of the corresponding
+ * dataplane_loop_get_*() function has changed.
  *
- * Returns 0, or a negative error code with a message in @e. After a failure the caller must run @uv until it has no
- * handles left. */
+ * Returns 0, or a negative error code with a message in @e. After a failure the caller must run @uv until it
+ * has no handles left. */
 int dataplane_loop_new(struct dataplane_loop **ret, uv_loop_t *uv, const struct dataplane_conf *conf,
         struct exclude *exclude, struct err *e) MUST_CHECK;
 /* Makes the calling thread the only one that may use @l. Until then, that is the thread that created @l. */
@@ -52,7 +52,7 @@ void dataplane_loop_close(struct dataplane_loop *l, void (*closed)(void *ctx), v
 
 /* Takes ownership of @d and the sets queued after it. The first set must be full (see shared/desired.h). */
 void dataplane_loop_set_desired(struct dataplane_loop *l, struct desired *d);
-/* Takes ownership of @x. NULL excludes no interface. */
+/* Takes ownership of @x. nullptr excludes no interface. */
 void dataplane_loop_set_exclude(struct dataplane_loop *l, struct exclude *x);
 /* Takes ownership of @table. */
 void dataplane_loop_set_nodes(struct dataplane_loop *l, struct node_macs_table *table);

@@ -37,7 +37,7 @@ static const struct metric_def vip_counters[] = {
 
 void dataplane_metrics_init(struct dataplane_metrics *s, struct metrics *reg)
 {
-        struct metrics_family *drops = NULL;
+        struct metrics_family *drops = nullptr;
         const struct metric_def defs[] = {
                 { METRIC_GAUGE, "metallb_layer2_interface_up",
                         "1 if the interface is up and has a carrier, for each Ethernet interface that is not "

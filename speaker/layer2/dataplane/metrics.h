@@ -45,12 +45,12 @@ enum { /* The counters of one VIP, for series_count(). */
         DATAPLANE_VIP_CONFLICTS,
 };
 
-/* Registers the metrics. If @reg is NULL, nothing is counted. */
+/* Registers the metrics. If @reg is nullptr, nothing is counted. */
 void dataplane_metrics_init(struct dataplane_metrics *s, struct metrics *reg);
 void dataplane_metrics_drop(struct dataplane_metrics *s, bool ipv6, enum dataplane_drop_reason why);
 /* Records how long the loop was busy without polling its sockets. The gauge keeps the maximum. */
 void dataplane_metrics_stall(struct dataplane_metrics *s, double seconds);
-/* Returns the series that holds the counters of the VIP; may be NULL. */
+/* Returns the series that holds the counters of the VIP; may be nullptr. */
 struct series *dataplane_metrics_vip(struct dataplane_metrics *s, const struct ip *ip);
 /* Removes the counters of the VIP. */
 void dataplane_metrics_remove_vip(struct dataplane_metrics *s, const struct ip *ip);

@@ -6,7 +6,7 @@
 struct node_status {
         const struct dataplane_events *events;
         struct failover *failover;
-        const struct selftest *selftest; /* NULL if the self-test is disabled. */
+        const struct selftest *selftest; /* nullptr if the self-test is disabled. */
         bool selftest_changed; /* The self-test's failures have changed since the last report. */
         /* The values at the last report. */
         uint64_t failback_until_ms;

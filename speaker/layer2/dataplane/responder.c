@@ -18,14 +18,14 @@
 #define HOLD_MS 20
 #define HELD    UINT_MAX /* A result of drop_reason(): the request is decided later. */
 
-/* Returns the local interface that sent a frame which arrived on @iface, or NULL if that is ambiguous. VLAN
- * interfaces share their parent's MAC address. Among several interfaces with the same MAC address, the sender
- * is the interface with the same VLAN ID as @iface, because a switch preserves VLAN IDs. */
+/* Returns the local interface that sent a frame which arrived on @iface, or nullptr if that is ambiguous.
+ * VLAN interfaces share their parent's MAC address. Among several interfaces with the same MAC address, the
+ * sender is the interface with the same VLAN ID as @iface, because a switch preserves VLAN IDs. */
 static const struct dataplane_iface *sender_of(
         const struct dataplane_iface *iface, const uint8_t mac[static 6])
 {
         const struct dataplane_ifaces *t = iface->table;
-        const struct dataplane_iface *any = NULL, *same_vlan = NULL;
+        const struct dataplane_iface *any = nullptr, *same_vlan = nullptr;
         unsigned n_any = 0, n_same_vlan = 0;
 
         for (size_t i = 0; i < t->n; i++) {
@@ -42,7 +42,7 @@ static const struct dataplane_iface *sender_of(
         }
         if (n_any == 1)
                 return any;
-        return n_same_vlan == 1 ? same_vlan : NULL;
+        return n_same_vlan == 1 ? same_vlan : nullptr;
 }
 
 /* Handles a frame that this node itself sent. If the sending interface can be identified, that interface and
@@ -100,7 +100,7 @@ static bool handle_claim(
         struct responder *r, struct dataplane_iface *iface, unsigned family, const struct frame_info *info)
 {
         const struct desired_vip *v =
-                info->claimed.family != IP_NONE ? desired_find(r->vips->desired, &info->claimed) : NULL;
+                info->claimed.family != IP_NONE ? desired_find(r->vips->desired, &info->claimed) : nullptr;
 
         if (!v)
                 return false;
@@ -116,7 +116,7 @@ static bool handle_claim(
         return true;
 }
 
-/* Passes a request to the failover state machine. Returns the MAC address to answer with, or NULL. */
+/* Passes a request to the failover state machine. Returns the MAC address to answer with, or nullptr. */
 static const uint8_t *submit_request(
         struct responder *r, struct dataplane_iface *iface, size_t vip, const struct frame_info *info)
 {

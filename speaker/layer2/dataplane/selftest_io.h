@@ -14,7 +14,7 @@ struct selftest_io {
         struct dataplane_checks *checks;
         struct node_status *node_status;
         struct failover_io *failover_io;
-        struct selftest *selftest; /* Owned. NULL if the self-test is disabled. */
+        struct selftest *selftest; /* Owned. nullptr if the self-test is disabled. */
         uv_timer_t timer; /* Fires at the self-test's next deadline. */
 };
 

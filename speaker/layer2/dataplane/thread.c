@@ -83,7 +83,7 @@ static void deliver_batch(struct dataplane *dp, const struct dataplane_event_bat
                         (struct dataplane_event){
                                 DATAPLANE_MEMBERS, .members = b->members, .n_members = b->n_members });
         for (size_t i = 0; i < b->failover_events.n; i++) {
-                v[i].ev.node = v[i].node[0] != '\0' ? v[i].node : NULL;
+                v[i].ev.node = v[i].node[0] != '\0' ? v[i].node : nullptr;
                 deliver(dp, (struct dataplane_event){ DATAPLANE_FAILOVER, .failover = &v[i].ev });
         }
         if (b->node_status)
@@ -113,7 +113,7 @@ static void on_events(uv_async_t *a)
                 uv_mutex_lock(&dp->lock);
                 done = dp->done;
                 b = dp->pending;
-                dp->pending = (struct dataplane_event_batch){ .links = NULL };
+                dp->pending = (struct dataplane_event_batch){ .links = nullptr };
                 more = dp->n > 0;
                 if (more) {
                         q = dp->warnings[dp->head];
@@ -137,7 +137,7 @@ static void on_events(uv_async_t *a)
 static void on_exclude_file_changed(uv_fs_poll_t *h, int status, const uv_stat_t *was, const uv_stat_t *is)
 {
         struct dataplane *dp = container_of(h, struct dataplane, exclude_poll);
-        struct exclude *x = NULL;
+        struct exclude *x = nullptr;
         struct dataplane_event ev = { .type = DATAPLANE_WARNING };
         struct err e = { 0 };
 
@@ -208,7 +208,7 @@ static int start(struct dataplane *dp, uv_loop_t *control, struct err *e)
 int dataplane_new(
         struct dataplane **ret, uv_loop_t *control, const struct dataplane_conf *conf, struct err *e)
 {
-        CLEANUP(exclude_freep) struct exclude *x = NULL;
+        CLEANUP(exclude_freep) struct exclude *x = nullptr;
         struct dataplane *dp = xcalloc(1, sizeof(*dp));
         struct err read_error = { 0 }; /* The reason why the exclusion file could not be read. */
         int r = 0;
@@ -261,7 +261,7 @@ void dataplane_publish(struct dataplane *dp, struct desired *d)
                 (void)desired_free(d);
                 return;
         }
-        atomic_store(&dp->next_desired, desired_queue(atomic_exchange(&dp->next_desired, NULL), d));
+        atomic_store(&dp->next_desired, desired_queue(atomic_exchange(&dp->next_desired, nullptr), d));
         (void)uv_async_send(&dp->wake);
 }
 

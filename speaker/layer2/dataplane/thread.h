@@ -132,9 +132,9 @@ struct dataplane_conf {
         uint32_t max_frames_s;
         uint32_t announce_rate; /* --announce-rate; 0 means no strict limit. */
         uint32_t max_sender_s; /* Limit on replies per second to one sender [10000]. */
-        struct metrics *reg; /* May be NULL. */
+        struct metrics *reg; /* May be nullptr. */
         const char *node; /* This node's name, as it appears in candidate lists. The string is borrowed. */
-        /* Memberlist settings, which are copied. NULL disables memberlist, and every node then counts as
+        /* Memberlist settings, which are copied. nullptr disables memberlist, and every node then counts as
          * alive. */
         const struct memberlist_conf *gossip;
         bool require_subnet;

@@ -66,7 +66,7 @@ struct dataplane {
         /* Fields used only by the control loop. */
         struct dataplane_conf conf;
         uv_thread_t control_thread; /* The thread that called dataplane_new(). */
-        char *exclude_file; /* A copy of the path, or NULL. */
+        char *exclude_file; /* A copy of the path, or nullptr. */
         uv_async_t events;
         uv_fs_poll_t exclude_poll;
         uv_timer_t heartbeat;

@@ -51,14 +51,14 @@ static void add_warning(struct dataplane *dp, const char *message)
                         "%s", message);
 }
 
-/* Returns the snapshot that an event of @type stands for. Returns NULL for other types. */
+/* Returns the snapshot that an event of @type stands for. Returns nullptr for other types. */
 static void *take_snapshot(const struct dataplane *dp, enum dataplane_event_type type, size_t *ret_n)
 {
         switch (type) {
         case DATAPLANE_LINKS: return dataplane_loop_get_links(dp->loop);
         case DATAPLANE_MEMBERS: return dataplane_loop_get_members(dp->loop, ret_n);
         case DATAPLANE_NODE_STATUS: return dataplane_loop_get_node_status(dp->loop);
-        default: return NULL;
+        default: return nullptr;
         }
 }
 
@@ -69,7 +69,7 @@ static void queue_event(void *ctx, const struct dataplane_event *ev)
         struct dataplane *dp = ctx;
         struct dataplane_event_batch *b = &dp->pending;
         size_t n = 0;
-        void *snapshot = take_snapshot(dp, ev->type, &n), *old = NULL;
+        void *snapshot = take_snapshot(dp, ev->type, &n), *old = nullptr;
 
         uv_mutex_lock(&dp->lock);
         if (snapshot && ev->type == DATAPLANE_LINKS) {
@@ -109,9 +109,9 @@ void dataplane_on_loop_closed(void *ctx)
 {
         struct dataplane *dp = ctx;
 
-        dp->loop = NULL;
+        dp->loop = nullptr;
         uv_mutex_lock(&dp->lock); /* Wait until request_stop() in thread.c has finished with the handle. */
-        uv_close((uv_handle_t *)&dp->wake, NULL);
+        uv_close((uv_handle_t *)&dp->wake, nullptr);
         uv_mutex_unlock(&dp->lock);
 }
 
@@ -123,7 +123,7 @@ static void take_pods(struct dataplane *dp)
         uv_mutex_lock(&dp->lock);
         pods = dp->pods.v;
         n = dp->pods.n;
-        dp->pods = (struct dataplane_outbox){ .v = NULL };
+        dp->pods = (struct dataplane_outbox){ .v = nullptr };
         uv_mutex_unlock(&dp->lock);
         for (size_t i = 0; i < n; i++)
                 dataplane_loop_report_pod(dp->loop, pods[i].node, &pods[i].pod);
@@ -149,10 +149,10 @@ static void on_wake(uv_async_t *a)
                 dataplane_loop_close(dp->loop, dataplane_on_loop_closed, dp);
                 return;
         }
-        x = atomic_exchange(&dp->next_exclude, NULL);
+        x = atomic_exchange(&dp->next_exclude, nullptr);
         if (x)
                 dataplane_loop_set_exclude(dp->loop, x);
-        keys = atomic_exchange(&dp->next_keys, NULL);
+        keys = atomic_exchange(&dp->next_keys, nullptr);
         if (keys) {
                 dataplane_loop_set_keys(dp->loop, keys);
                 keyring_wipe(keys);
@@ -160,14 +160,14 @@ static void on_wake(uv_async_t *a)
         }
         if (atomic_load(&dp->join))
                 dataplane_loop_join(dp->loop);
-        peers = atomic_exchange(&dp->next_peers, NULL);
+        peers = atomic_exchange(&dp->next_peers, nullptr);
         if (peers)
                 dataplane_loop_set_peers(dp->loop, peers->ips, peers->n, peers->n_starting);
         free(peers);
-        nodes = atomic_exchange(&dp->next_nodes, NULL);
+        nodes = atomic_exchange(&dp->next_nodes, nullptr);
         if (nodes)
                 dataplane_loop_set_nodes(dp->loop, nodes);
-        d = atomic_exchange(&dp->next_desired, NULL);
+        d = atomic_exchange(&dp->next_desired, nullptr);
         if (d)
                 dataplane_loop_set_desired(dp->loop, d);
         api_result = atomic_exchange(&dp->api_result, 0);
@@ -221,7 +221,7 @@ int dataplane_thread_prepare(struct dataplane *dp, struct exclude **x, struct er
                 (void)TAKE(*x);
                 return 0;
         }
-        uv_close((uv_handle_t *)&dp->wake, NULL);
+        uv_close((uv_handle_t *)&dp->wake, nullptr);
         (void)uv_run(&dp->uv, UV_RUN_DEFAULT);
         (void)uv_loop_close(&dp->uv);
         return r;

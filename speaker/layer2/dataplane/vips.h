@@ -26,7 +26,7 @@ struct dataplane_vip { /* What the sockets need to know about one VIP. */
 };
 
 struct dataplane_vips {
-        struct desired *desired; /* Never NULL. */
+        struct desired *desired; /* Never nullptr. */
         struct dataplane_vip *v; /* One element for each VIP of `desired`. */
         const struct failover *failover;
         const char *node; /* This node's name. */

@@ -26,7 +26,7 @@
 struct failover_situation { /* What one step has found out about the owner. */
         const struct failover_order *order;
         const struct failover_slot *owner;
-        const struct failover_slot *proxy; /* A peer that answers on the owner's behalf, or NULL. */
+        const struct failover_slot *proxy; /* A peer that answers on the owner's behalf, or nullptr. */
         uint64_t silent_ms; /* Since when the speaker's silence counts; 0 if it answers. */
         bool reached; /* The owner's node answers this node on the VIP's LAN. */
         bool has_failed;

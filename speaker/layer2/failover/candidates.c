@@ -13,7 +13,7 @@ struct failover_slot *failover_slot_find(const struct failover_vip *v, const str
         for (size_t i = 0; i < v->n_slots; i++)
                 if (v->slots[i].peer == p)
                         return &v->slots[i];
-        return NULL;
+        return nullptr;
 }
 
 void failover_slot_mark(struct failover *fo, struct failover_vip *v, struct failover_slot *s)
@@ -77,7 +77,7 @@ struct failover_slot *failover_slot_get(struct failover *fo, struct failover_vip
         if (s)
                 return s;
         if (v->n_slots - v->n_listed >= UNLISTED_MAX)
-                return NULL;
+                return nullptr;
         v->slots = xreallocarray(v->slots, v->n_slots + 1u, sizeof(*s));
         s = &v->slots[v->n_slots++];
         slot_init(fo, v, s, p);
@@ -125,8 +125,8 @@ static bool is_promotion(struct failover_lead before, struct failover_lead after
         return after.self_listed && before.owner_listed && after.owner_listed && after.value > before.value;
 }
 
-/* Returns zeroed slots that have only the peers of the list, with room for the VIP's current slots; or NULL if the
- * table of peers is full. A VIP without a list has this node as its only candidate. */
+/* Returns zeroed slots that have only the peers of the list, with room for the VIP's current slots; or
+ * nullptr if the table of peers is full. A VIP without a list has this node as its only candidate. */
 static struct failover_slot *new_slots(
         struct failover *fo, const struct failover_vip *v, const struct candidate_list *list, size_t n)
 {
@@ -154,7 +154,7 @@ static bool relist(struct failover *fo, struct failover_vip *v, const struct can
 
                 if (old) {
                         slots[i] = *old;
-                        old->peer = NULL;
+                        old->peer = nullptr;
                 } else {
                         slot_init(fo, v, &slots[i], slots[i].peer);
                 }
@@ -211,7 +211,7 @@ const struct candidate_list_entry *failover_slot_entry(
         const struct candidate_list *list = failover_desired(fo, v)->candidates;
         const size_t at = (size_t)(s - v->slots);
 
-        return at < candidate_list_count(list) ? &list->entries[at] : NULL;
+        return at < candidate_list_count(list) ? &list->entries[at] : nullptr;
 }
 
 /* The candidate list does not show the members that this node took for dead meanwhile. */
@@ -247,7 +247,7 @@ const struct failover_slot *failover_find_proxy(const struct failover *fo, const
                 if (proxies)
                         return s;
         }
-        return NULL;
+        return nullptr;
 }
 
 const struct failover_slot *failover_find_claimant(const struct failover *fo, const struct failover_vip *v)
@@ -258,5 +258,5 @@ const struct failover_slot *failover_find_claimant(const struct failover *fo, co
                 if (wants)
                         return s;
         }
-        return NULL;
+        return nullptr;
 }

@@ -37,7 +37,7 @@ static void update_vip(struct failover *fo, struct failover_vip *v, uint64_t now
 static void withdraw(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
 {
         fo->status_changed |= v->fitness != FITNESS_FIT || (v->syns == UNCHECKED_SYNS && !v->answered);
-        failover_stand_down(fo, v, FAILOVER_CAUSE_WITHDRAWN, NULL, now_ms);
+        failover_stand_down(fo, v, FAILOVER_CAUSE_WITHDRAWN, nullptr, now_ms);
         failover_free_slots(v);
 }
 

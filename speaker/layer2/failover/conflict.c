@@ -13,7 +13,7 @@ static void back_off(struct failover *fo, struct failover_vip *v, struct failove
 {
         const bool is_foreign = v->rival.foreign || (!by && !failover_has_mute_peers(fo, now_ms));
         const bool will_state = failover_peer_uses_messages(by);
-        struct failover_slot *s = by ? failover_slot_get(fo, v, by) : NULL;
+        struct failover_slot *s = by ? failover_slot_get(fo, v, by) : nullptr;
         uint8_t mac[6];
 
         memcpy(mac, v->rival.mac, 6);
@@ -22,7 +22,7 @@ static void back_off(struct failover *fo, struct failover_vip *v, struct failove
                 memcpy(s->mac, mac, 6);
         }
         failover_stand_down(fo, v, is_foreign ? FAILOVER_CAUSE_FOREIGN_HOST : FAILOVER_CAUSE_PEER_CONFLICT,
-                s ? by : NULL, now_ms);
+                s ? by : nullptr, now_ms);
         if (will_state) {
                 by->node.contested_ms = now_ms;
                 return;
@@ -36,7 +36,7 @@ static void on_foreign_host(struct failover *fo, struct failover_vip *v, uint64_
 {
         v->rival.foreign = true;
         if (fo->conf.policy == FAILOVER_POLICY_YIELD) {
-                back_off(fo, v, NULL, now_ms);
+                back_off(fo, v, nullptr, now_ms);
                 return;
         }
         if (is_within(v->rival.defended_ms, FAILOVER_DEFEND_MS, now_ms))
@@ -82,7 +82,7 @@ static void step_without_messages(
         if (is_foreign) {
                 on_foreign_host(fo, v, now_ms);
         } else if (probes) {
-                (void)failover_send_probe(fo, v, NULL, now_ms);
+                (void)failover_send_probe(fo, v, nullptr, now_ms);
                 v->in.active.probed = true;
                 v->in.active.replied_before = replied;
                 v->in.active.replied = false;
@@ -116,7 +116,7 @@ static void step_with_node(struct failover *fo, struct failover_vip *v, uint64_t
         if (!failover_wait_until(fo, v, last_ms + pause_ms, now_ms))
                 return;
         if (v->in.active.node_probed_ms == 0) {
-                (void)failover_send_probe(fo, v, NULL, now_ms);
+                (void)failover_send_probe(fo, v, nullptr, now_ms);
                 v->in.active.node_probed_ms = now_ms;
         }
         if (!failover_wait_until(fo, v, v->in.active.node_probed_ms + FAILOVER_REPLY_MS, now_ms))

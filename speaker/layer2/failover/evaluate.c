@@ -17,10 +17,10 @@ static bool is_current(const struct failover_slot *s)
         return s->known && failover_peer_is_in_contact(s->peer);
 }
 
-/* Returns the peer with the best claim to own the VIP, or NULL. */
+/* Returns the peer with the best claim to own the VIP, or nullptr. */
 static const struct failover_slot *best_claim(const struct failover_vip *v)
 {
-        const struct failover_slot *best = NULL;
+        const struct failover_slot *best = nullptr;
 
         for (const struct failover_slot *s = v->slots; s < v->slots + v->n_slots; s++) {
                 const bool is_better = is_current(s) && s->role == OWNERSHIP_OWNER &&
@@ -53,7 +53,7 @@ static void resume(struct failover *fo, struct failover_vip *v, uint32_t epoch, 
         failover_mark_slots(fo, v);
         if (v->owner == fo->self)
                 return;
-        failover_stand_down(fo, v, FAILOVER_CAUSE_WITHDRAWN, NULL, now_ms);
+        failover_stand_down(fo, v, FAILOVER_CAUSE_WITHDRAWN, nullptr, now_ms);
         if (!fitness_can_announce(v->fitness))
                 return;
         v->owner = v->last_owner = fo->self;

@@ -67,10 +67,10 @@ enum failover_cause {
 const char *failover_cause_name(enum failover_cause c);
 
 enum failover_event_type {
-        /* This node now answers for the VIP. Sets `cause`, and `node` to the previous owner (NULL if
+        /* This node now answers for the VIP. Sets `cause`, and `node` to the previous owner (nullptr if
          * none). */
         FAILOVER_EVENT_ACQUIRED,
-        /* This node no longer answers for the VIP. Sets `cause`, and `node` to the new owner (NULL if
+        /* This node no longer answers for the VIP. Sets `cause`, and `node` to the new owner (nullptr if
          * unknown). */
         FAILOVER_EVENT_LOST,
         /* This node would take the VIP over from `node`, but `mac` still answers. The cause is PEER_CONFLICT,
@@ -81,7 +81,7 @@ enum failover_event_type {
         FAILOVER_EVENT_HANDOVER_DELAYED,
         /* The foreign host `mac` uses the VIP. The cause is FOREIGN_HOST, and `state` shows the outcome. */
         FAILOVER_EVENT_CONFLICT,
-        /* The VIP is no longer blocked, because it now belongs to `node` (NULL if to no node). */
+        /* The VIP is no longer blocked, because it now belongs to `node` (nullptr if to no node). */
         FAILOVER_EVENT_REASSIGNED,
         /* `mac` answers for the VIP, but only through proxy ARP or from a stale entry of the network. This
          * node announces the VIP all the same. */
@@ -118,7 +118,7 @@ struct failover_event {
 
 struct failover_blocked_vip { /* A VIP that this node would own, but for which another host answers. */
         struct ip ip;
-        /* The owner; NULL for a foreign host or an unknown owner. Valid until the next input to the state
+        /* The owner; nullptr for a foreign host or an unknown owner. Valid until the next input to the state
          * machine. */
         const char *node;
         uint8_t mac[6];

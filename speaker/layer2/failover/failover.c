@@ -14,7 +14,7 @@ static void start_failback_delay(struct failover *fo, uint64_t now_ms)
 {
         bool has_restarted_often;
 
-        failover_recover(fo, NULL, now_ms);
+        failover_recover(fo, nullptr, now_ms);
         has_restarted_often =
                 fo->failback_until_ms != 0 && fo->conf.initial_failback_ms > fo->conf.failback_ms;
         if (has_restarted_often) {
@@ -57,14 +57,14 @@ struct failover *failover_free(struct failover *fo)
         struct failover_peer *p, *next;
 
         if (!fo)
-                return NULL;
+                return nullptr;
         for (size_t i = 0; i < fo->n_vips; i++)
                 failover_free_slots(&fo->vips[i]);
         HASH_ITER (hh, fo->peers, p, next)
                 failover_peer_free(fo, p);
         free(fo->vips);
         free(fo);
-        return NULL;
+        return nullptr;
 }
 
 /* A node that has just started, or that now runs MetalLB, advertises no links. It keeps its MAC addresses. */

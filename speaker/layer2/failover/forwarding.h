@@ -31,10 +31,10 @@ bool forwarding_is_in_scope(
         const struct failover *fo, const struct failover_vip *v, const struct failover_scope *s);
 struct failover_scope *forwarding_scope_of(
         const struct failover *fo, const struct failover_vip *v, struct failover_peer *p);
-/* Returns the next VIP after *cursor that suits, or NULL. */
+/* Returns the next VIP after *cursor that suits, or nullptr. */
 struct failover_vip *forwarding_next_vip(struct failover *fo, const struct failover_peer *p,
         const struct failover_scope *s, size_t *cursor, unsigned needs);
-/* Returns the VIP with that address if it still suits, or NULL. */
+/* Returns the VIP with that address if it still suits, or nullptr. */
 struct failover_vip *forwarding_find_vip(struct failover *fo, const struct failover_peer *p,
         const struct failover_scope *s, const struct ip *ip, unsigned needs);
 /* The first round takes the VIPs in turn, and so finds out which of them answer at all. It repeats a VIP that
@@ -46,8 +46,8 @@ struct failover_vip *forwarding_choose_compared(
         struct failover *fo, const struct failover_peer *p, struct failover_scope *s);
 /* Some faults follow the load. A node that has had one is no reference, or the VIP would move in a circle. */
 bool forwarding_is_trusted(const struct failover *fo, const struct failover_peer *p, uint64_t now_ms);
-/* Returns a trusted third candidate if there is one, or else any; or NULL. The checks take them in turn, but
- * keep the same one until a failure has lasted for M, because the next one may be broken too. */
+/* Returns a trusted third candidate if there is one, or else any; or nullptr. The checks take them in turn,
+ * but keep the same one until a failure has lasted for M, because the next one may be broken too. */
 const struct failover_peer *forwarding_choose_third_node(const struct failover *fo,
         const struct failover_vip *v, const struct failover_peer *p, const struct failover_scope *s,
         uint64_t now_ms);

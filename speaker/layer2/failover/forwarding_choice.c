@@ -26,7 +26,7 @@ struct failover_scope *forwarding_scope_of(
         for (struct failover_scope *s = p->scopes; s < p->scopes + SCOPES_MAX && s->lan != 0; s++)
                 if (forwarding_is_in_scope(fo, v, s))
                         return s;
-        return NULL;
+        return nullptr;
 }
 
 /* True if the node of @slot should be able to forward the VIP on this node's LAN. */
@@ -69,7 +69,7 @@ struct failover_vip *forwarding_next_vip(struct failover *fo, const struct failo
                         return &fo->vips[at];
                 }
         }
-        return NULL;
+        return nullptr;
 }
 
 struct failover_vip *forwarding_find_vip(struct failover *fo, const struct failover_peer *p,
@@ -77,7 +77,7 @@ struct failover_vip *forwarding_find_vip(struct failover *fo, const struct failo
 {
         struct failover_vip *v = failover_find_vip(fo, ip);
 
-        return v && suits(fo, v, p, s, needs) ? v : NULL;
+        return v && suits(fo, v, p, s, needs) ? v : nullptr;
 }
 
 struct failover_vip *forwarding_choose_first(
@@ -85,7 +85,7 @@ struct failover_vip *forwarding_choose_first(
 {
         const bool repeats = s->n_checks % REPEATS != 0 && s->verdict == VERDICT_PASSED;
         struct failover_vip *v =
-                repeats ? forwarding_find_vip(fo, p, s, &s->burst.first, HAS_PORT | ANSWERS) : NULL;
+                repeats ? forwarding_find_vip(fo, p, s, &s->burst.first, HAS_PORT | ANSWERS) : nullptr;
 
         if (failover_verdict_fails(s->verdict))
                 v = forwarding_next_vip(fo, p, s, &s->first_cursor, HAS_PORT | ANSWERS);
@@ -99,7 +99,7 @@ struct failover_vip *forwarding_choose_compared(
 {
         static const unsigned choices[] = { REMOTE_PODS | COMPARABLE | ANSWERS, REMOTE_PODS | COMPARABLE,
                 REMOTE_PODS | ANSWERS, COMPARABLE | ANSWERS, COMPARABLE, ANSWERS, 0 };
-        struct failover_vip *v = NULL;
+        struct failover_vip *v = nullptr;
 
         for (size_t i = 0; i < ARRAY_LEN(choices) && !v; i++) {
                 const bool allowed = choices[i] & COMPARABLE || s->burst.for_failback;
@@ -121,7 +121,7 @@ const struct failover_peer *forwarding_choose_third_node(const struct failover *
 {
         const struct failover_slot *kept = forwarding_find_third_node(v, &s->burst);
         const size_t first = kept ? (size_t)(kept - v->slots) : s->n_checks;
-        const struct failover_peer *any = NULL;
+        const struct failover_peer *any = nullptr;
 
         for (size_t i = 0; i < v->n_listed; i++) {
                 const struct failover_slot *slot = &v->slots[(first + i) % v->n_listed];
@@ -143,5 +143,5 @@ const struct failover_slot *forwarding_find_third_node(
         for (const struct failover_slot *slot = v->slots; failover_is_listed(v, slot); slot++)
                 if (slot->peer->id == b->third_node)
                         return slot;
-        return NULL;
+        return nullptr;
 }

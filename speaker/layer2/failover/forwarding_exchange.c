@@ -9,7 +9,7 @@ static struct failover_test *find_test(struct failover_peer *p, const struct ip 
         for (struct failover_test *t = p->tests; t < p->tests + SCOPES_MAX; t++)
                 if (ip_equal(&t->ip, ip))
                         return t;
-        return NULL;
+        return nullptr;
 }
 
 static bool is_compared(const struct failover_scope *s, const struct ip *ip)

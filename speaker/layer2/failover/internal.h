@@ -144,7 +144,7 @@ struct failover_peer {
         uint64_t id; /* Hash of the name. */
         enum failover_peer_status status;
         uint64_t status_ms; /* When the status last changed. */
-        struct node_meta *meta; /* NULL if no metadata was received. */
+        struct node_meta *meta; /* nullptr if no metadata was received. */
         struct failover_peer_mac *macs;
         unsigned n_macs;
         bool uses_messages; /* The peer uses ownership messages; otherwise it is mute. */
@@ -278,13 +278,13 @@ union failover_state_data { /* Zeroed when a state is entered. */
 
 struct failover_vip { /* The state of the VIP at the same index in the desired set. */
         uint64_t due_ms; /* When the VIP must be evaluated; NEVER if nothing is due. */
-        /* The candidate list (n_listed slots), followed by unlisted nodes that have a part in the VIP. Never NULL,
-         * because loops compute the end of the array. n_listed is 0 until the list has been read. */
+        /* The candidate list (n_listed slots), followed by unlisted nodes that have a part in the VIP. Never
+         * nullptr, because loops compute the end of the array. n_listed is 0 until the list has been read. */
         struct failover_slot *slots;
         uint8_t n_slots, n_listed, n_dirty;
         uint8_t state;
         uint32_t epoch; /* Grows with each move; see epoch_is_final(). */
-        struct failover_peer *owner; /* NULL if unknown. */
+        struct failover_peer *owner; /* nullptr if unknown. */
         struct failover_peer *last_owner; /* Like `owner`, but stays set while the VIP has none. */
         uint64_t list_digest; /* Identifies the candidate list that the slots were built from. */
         uint64_t changed_stamp; /* A reply confirms the statement only if it echoes a later stamp. */
@@ -345,7 +345,7 @@ struct failover {
         struct failover_peer_mac *macs; /* Hash table of the MAC addresses of all other nodes. */
         const struct desired *set;
         bool has_set; /* False until the first desired set arrives. */
-        struct failover_vip *vips; /* Never NULL, because loops compute the end of the array. */
+        struct failover_vip *vips; /* Never nullptr, because loops compute the end of the array. */
         size_t n_vips; /* Equals set->n between inputs. The set may be freed before this module. */
         bool starting, restarting;
         uint64_t leaving_ms; /* When the shutdown began; 0 if it has not. */
@@ -472,12 +472,12 @@ static inline const struct desired_vip *failover_desired(
         return &fo->set->vips[v - fo->vips];
 }
 
-/* Returns NULL also for a VIP that is only probed, because the peers have no part in it. */
+/* Returns nullptr also for a VIP that is only probed, because the peers have no part in it. */
 static inline struct failover_vip *failover_find_vip(const struct failover *fo, const struct ip *ip)
 {
-        const struct desired_vip *found = fo->set->n > 0 ? desired_find(fo->set, ip) : NULL;
+        const struct desired_vip *found = fo->set->n > 0 ? desired_find(fo->set, ip) : nullptr;
 
-        return found && !found->probe_only ? &fo->vips[found - fo->set->vips] : NULL;
+        return found && !found->probe_only ? &fo->vips[found - fo->set->vips] : nullptr;
 }
 
 static inline bool failover_is_listed(const struct failover_vip *v, const struct failover_slot *s)
@@ -487,7 +487,7 @@ static inline bool failover_is_listed(const struct failover_vip *v, const struct
 
 static inline struct failover_peer *failover_successor(const struct failover_vip *v)
 {
-        return v->state == FAILOVER_YIELDING ? v->in.yielding.successor : NULL;
+        return v->state == FAILOVER_YIELDING ? v->in.yielding.successor : nullptr;
 }
 
 static inline bool failover_state_is_absence(enum failover_state s)
@@ -497,7 +497,7 @@ static inline bool failover_state_is_absence(enum failover_state s)
 
 /* ---- peer.c ---- */
 struct failover_peer *failover_peer_find(const struct failover *fo, const char *name);
-/* Finds or creates the peer. Returns NULL if the table is full. */
+/* Finds or creates the peer. Returns nullptr if the table is full. */
 struct failover_peer *failover_peer_get(struct failover *fo, const char *name);
 void failover_peer_free(struct failover *fo, struct failover_peer *p);
 /* Frees the peers that have been gone for FAILOVER_FORGET_MS. Must follow an evaluation of all VIPs. */
@@ -505,17 +505,17 @@ void failover_forget_peers(struct failover *fo, uint64_t now_ms);
 void failover_peer_forget_macs(struct failover *fo, struct failover_peer *p);
 void failover_peer_add_mac(struct failover *fo, struct failover_peer *p, const uint8_t mac[static 6]);
 struct failover_peer *failover_peer_by_mac(const struct failover *fo, const uint8_t mac[static 6]);
-/* Returns the MAC address of the node's interface in the subnet of @ip, or NULL. Of several, it prefers @stated, because
- * the node replies on that one. */
+/* Returns the MAC address of the node's interface in the subnet of @ip, or nullptr. Of several, it prefers
+ * @stated, because the node replies on that one. */
 const uint8_t *failover_mac_in_subnet(
         const struct node_meta *m, const struct ip *ip, const uint8_t stated[static 6]);
 bool failover_peer_is_member(const struct failover *fo, const struct failover_peer *p);
 bool failover_peer_is_legacy(const struct failover_peer *p);
-/* True if @p is not NULL and uses ownership messages. */
+/* True if @p is not nullptr and uses ownership messages. */
 bool failover_peer_uses_messages(const struct failover_peer *p);
-/* True if @p is not NULL and does not use ownership messages. */
+/* True if @p is not nullptr and does not use ownership messages. */
 bool failover_peer_is_mute(const struct failover_peer *p);
-/* True if @p is not NULL, uses ownership messages, and has not been lost. */
+/* True if @p is not nullptr, uses ownership messages, and has not been lost. */
 bool failover_peer_is_in_contact(const struct failover_peer *p);
 /* True if the peer's speaker is running and answers, as far as this node knows. */
 bool failover_peer_is_reachable(const struct failover *fo, const struct failover_peer *p);
@@ -530,7 +530,7 @@ void failover_watch(struct failover *fo, struct failover_peer *p, enum failover_
 /* True if a mute speaker may be running, so that an unknown MAC address may belong to a speaker. */
 bool failover_has_mute_peers(const struct failover *fo, uint64_t now_ms);
 /* Starts the failback delay, because this node has recovered from a fault. The delay applies to @v, or to all
- * VIPs if @v is NULL. */
+ * VIPs if @v is nullptr. */
 void failover_recover(struct failover *fo, struct failover_vip *v, uint64_t now_ms);
 void failover_on_connected(struct failover *fo, uint64_t now_ms); /* Another host has answered. */
 /* Starts a check of the API server if the last one is older than @max_age_ms. Returns true if a recent check had the
@@ -546,25 +546,26 @@ bool failover_pauses(const struct failover *fo, uint64_t now_ms);
 
 /* ---- candidates.c ---- */
 struct failover_slot *failover_slot_find(const struct failover_vip *v, const struct failover_peer *p);
-/* Finds or adds a slot. Adding one may move the others. Returns NULL if there is no room. */
+/* Finds or adds a slot. Adding one may move the others. Returns nullptr if there is no room. */
 struct failover_slot *failover_slot_get(struct failover *fo, struct failover_vip *v, struct failover_peer *p);
-/* Has this node's statement sent to the node of @s, whose reply brings its own statement. @s may be NULL. */
+/* Has this node's statement sent to the node of @s, whose reply brings its own statement. @s may be
+ * nullptr. */
 void failover_slot_mark(struct failover *fo, struct failover_vip *v, struct failover_slot *s);
 void failover_slot_confirm(struct failover_vip *v, struct failover_slot *s);
 void failover_mark_slots(struct failover *fo, struct failover_vip *v);
 void failover_free_slots(struct failover_vip *v);
 /* Brings the slots in line with the desired set. Returns false if the table of peers is full. */
 bool failover_refresh(struct failover *fo, struct failover_vip *v, uint64_t now_ms);
-/* Returns the slot's entry in the candidate list, or NULL. */
+/* Returns the slot's entry in the candidate list, or nullptr. */
 const struct candidate_list_entry *failover_slot_entry(
         const struct failover *fo, const struct failover_vip *v, const struct failover_slot *s);
 /* True if another node may have taken the VIP while this owner was out of touch. */
 bool failover_may_be_replaced(const struct failover *fo, const struct failover_vip *v);
 /* True if every reachable peer has confirmed this node's statement. */
 bool failover_is_confirmed(const struct failover *fo, const struct failover_vip *v);
-/* Returns a reachable peer that states that it answers on the owner's behalf, or NULL. */
+/* Returns a reachable peer that states that it answers on the owner's behalf, or nullptr. */
 const struct failover_slot *failover_find_proxy(const struct failover *fo, const struct failover_vip *v);
-/* Returns a reachable peer that states OWNERSHIP_WANTED to this owner, or NULL. */
+/* Returns a reachable peer that states OWNERSHIP_WANTED to this owner, or nullptr. */
 const struct failover_slot *failover_find_claimant(const struct failover *fo, const struct failover_vip *v);
 
 /* ---- order.c ---- */
@@ -586,7 +587,7 @@ void failover_acquire(struct failover *fo, struct failover_vip *v, struct failov
         uint64_t now_ms);
 /* Emits the move of a provisional takeover, unless that has been done. */
 void failover_report_move(struct failover *fo, struct failover_vip *v);
-/* Enters STANDBY from any state, with @to as the owner (NULL if unknown). */
+/* Enters STANDBY from any state, with @to as the owner (nullptr if unknown). */
 void failover_stand_down(struct failover *fo, struct failover_vip *v, enum failover_cause why,
         struct failover_peer *to, uint64_t now_ms);
 /* Returns why the VIP leaves its last owner, which is still running. */
@@ -600,7 +601,7 @@ bool failover_send_syn(
 /* Sends one ping of the given kind to the peer's node at @to. PING_VIP needs @v. Returns false if nothing was sent. */
 bool failover_send_ping(struct failover *fo, const struct failover_peer *p, const struct failover_route *to,
         const struct failover_vip *v, enum failover_ping_kind kind, uint32_t token);
-/* Returns who answers this node on the LAN. Never returns NULL. */
+/* Returns who answers this node on the LAN. Never returns nullptr. */
 const struct failover_lan_evidence *failover_lan_evidence(const struct failover *fo, unsigned lan);
 /* Asks the hosts on the VIP's LAN for a reply, unless they were asked within @interval_ms. */
 void failover_ask_witnesses(
@@ -623,14 +624,14 @@ uint16_t failover_forwarding_flags(
         struct failover *fo, const struct failover_vip *v, struct failover_peer *p);
 void failover_forwarding_on_entry(struct failover *fo, struct failover_vip *v, struct failover_peer *p,
         const struct ownership_entry *e, uint64_t now_ms);
-/* @by is the peer that sent the reply, or NULL. */
+/* @by is the peer that sent the reply, or nullptr. */
 void failover_forwarding_on_reply(struct failover *fo, struct failover_peer *p,
         const struct failover_peer *by, uint32_t token, bool reset, uint64_t now_ms);
 void failover_forwarding_tick(struct failover *fo, struct failover_peer *p, uint64_t now_ms);
 
 /* ---- ping.c ---- */
 void failover_watch_owner(struct failover *fo, struct failover_vip *v, enum failover_watch level);
-/* Returns the pings that the owner has answered on the VIP's LAN. Never returns NULL. */
+/* Returns the pings that the owner has answered on the VIP's LAN. Never returns nullptr. */
 const struct failover_replies *failover_owner_replies(const struct failover_vip *v);
 /* True if there is proof, from this absence or just before it, that the kubelet has restarted the owner's speaker. */
 bool failover_owner_has_restarted(const struct failover *fo, const struct failover_vip *v);

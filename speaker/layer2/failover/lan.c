@@ -136,7 +136,8 @@ void failover_ask_witnesses(
         ping_candidate(fo, v, choose_candidate(fo, v, lan, now_ms), c.token);
 }
 
-/* Returns the MAC address that @p has on the VIP's LAN, or NULL if that is unknown or if @p is not to be pinged. */
+/* Returns the MAC address that @p has on the VIP's LAN, or nullptr if that is unknown or if @p is not to be
+ * pinged. */
 static const uint8_t *other_node_mac(
         const struct failover *fo, const struct failover_vip *v, const struct failover_peer *p)
 {
@@ -144,14 +145,14 @@ static const uint8_t *other_node_mac(
         const bool is_other_node = p != v->owner && p->status == FAILOVER_PEER_ALIVE && p->meta;
 
         if (!is_other_node)
-                return NULL;
+                return nullptr;
         return s ? s->mac : failover_mac_in_subnet(p->meta, &failover_desired(fo, v)->ip, NOBODY_MAC);
 }
 
 void failover_seek_other_node(struct failover *fo, const struct failover_vip *v)
 {
         struct failover_lan *lan = get_lan(fo, v->link.lan);
-        const struct failover_peer *next = NULL;
+        const struct failover_peer *next = nullptr;
         struct failover_route to;
 
         if (lan->has_node)

@@ -155,5 +155,5 @@ const uint8_t *failover_on_request(
 
         if (is_client)
                 on_client(fo, &fo->vips[vip], r, now_ms);
-        return replies ? mac : NULL;
+        return replies ? mac : nullptr;
 }

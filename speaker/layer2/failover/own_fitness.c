@@ -79,7 +79,7 @@ static bool has_flags(const struct failover_vip *v, unsigned mask, unsigned flag
 /* True if a peer wants the VIP because of what the API says, and has newer knowledge, or this node cannot check it. */
 static bool misses_api_change(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
 {
-        const struct failover_slot *claimant = v->owner == fo->self ? failover_find_claimant(fo, v) : NULL;
+        const struct failover_slot *claimant = v->owner == fo->self ? failover_find_claimant(fo, v) : nullptr;
 
         if (!claimant)
                 return false;

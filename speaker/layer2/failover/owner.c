@@ -49,7 +49,7 @@ static bool probe_for_successor(
                 return false;
         if (v->in.rechecking.sent >= FAILOVER_CONFLICT_PROBES)
                 return true;
-        if (failover_send_probe(fo, v, NULL, now_ms)) {
+        if (failover_send_probe(fo, v, nullptr, now_ms)) {
                 v->in.rechecking.sent += fo->tokens < PROBE_BURST / 2 ? FAILOVER_CONFLICT_PROBES : 1;
                 gap_ms = RECHECK_GAP_MS;
         }
@@ -207,13 +207,13 @@ static bool may_move_to(struct failover *fo, struct failover_vip *v, const struc
         return v->fitness != FITNESS_CUT_OFF || serves_as_well(fo, v, best->peer, now_ms);
 }
 
-/* Returns the node that should own the VIP instead of this one, or NULL. */
+/* Returns the node that should own the VIP instead of this one, or nullptr. */
 static struct failover_peer *choose_successor(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
 {
         const struct failover_order o = failover_get_order(fo, v);
         /* An owner that is cut off has a stale candidate list, so it believes a peer that reaches the API server. */
         const struct failover_slot *claimant =
-                v->fitness >= FITNESS_CUT_OFF ? failover_find_claimant(fo, v) : NULL;
+                v->fitness >= FITNESS_CUT_OFF ? failover_find_claimant(fo, v) : nullptr;
         const bool claimant_is_fitter = claimant && claimant->fitness < v->fitness;
         const bool has_better = o.n > 0 && o.self != 0;
         const struct failover_slot *best;
@@ -221,9 +221,9 @@ static struct failover_peer *choose_successor(struct failover *fo, struct failov
         if (claimant_is_fitter)
                 return claimant->peer;
         if (!has_better)
-                return NULL;
+                return nullptr;
         best = best_candidate(fo, v, &o, now_ms);
-        return may_move_to(fo, v, &o, best, now_ms) ? best->peer : NULL;
+        return may_move_to(fo, v, &o, best, now_ms) ? best->peer : nullptr;
 }
 
 /* Only one offer is open at a time, because two nodes could both accept. */
@@ -267,7 +267,7 @@ static void probe_mute_successor(struct failover *fo, struct failover_vip *v, ui
 {
         if (!failover_wait_until(fo, v, MAX(v->in.yielding.probe_ms, v->since_ms + RECHECK_GAP_MS), now_ms))
                 return;
-        (void)failover_send_probe(fo, v, NULL, now_ms);
+        (void)failover_send_probe(fo, v, nullptr, now_ms);
         v->in.yielding.probe_ms =
                 now_ms + MIN(MAX((now_ms - v->since_ms) / 4, RECHECK_GAP_MS), FAILOVER_IDLE_PING_MS);
         failover_wake_vip(fo, v, v->in.yielding.probe_ms);
@@ -344,13 +344,13 @@ void failover_step_owner(struct failover *fo, struct failover_vip *v, uint64_t n
                 step_provisional(fo, v, now_ms);
         successor = choose_successor(fo, v, now_ms);
         if (has_other_offer(fo, v, successor))
-                successor = NULL;
+                successor = nullptr;
         if (successor)
                 yield_to(fo, v, successor, now_ms);
         else if (v->fitness != FITNESS_INELIGIBLE)
                 stay_active(fo, v, now_ms);
         else if (has_live_candidate(fo, v))
-                yield_to(fo, v, NULL, now_ms);
+                yield_to(fo, v, nullptr, now_ms);
         else
-                failover_stand_down(fo, v, FAILOVER_CAUSE_WITHDRAWN, NULL, now_ms);
+                failover_stand_down(fo, v, FAILOVER_CAUSE_WITHDRAWN, nullptr, now_ms);
 }

@@ -34,7 +34,7 @@ struct failover_peer *failover_peer_get(struct failover *fo, const char *name)
         if (p)
                 return p;
         if (HASH_COUNT(fo->peers) >= PEERS_MAX)
-                return NULL;
+                return nullptr;
         p = xcalloc(1, sizeof(*p) + len + 1);
         memcpy(p->name, name, len + 1);
         p->id = fnv_text(FNV_BASIS, name);
@@ -66,11 +66,11 @@ static void forget_peer(struct failover *fo, struct failover_peer *p)
 {
         for (struct failover_vip *v = fo->vips; v < fo->vips + fo->set->n; v++) {
                 if (v->last_owner == p)
-                        v->last_owner = NULL;
+                        v->last_owner = nullptr;
                 if (v->tenure.replaced == p)
-                        v->tenure.replaced = NULL;
+                        v->tenure.replaced = nullptr;
                 if (failover_successor(v) == p)
-                        v->in.yielding.successor = NULL;
+                        v->in.yielding.successor = nullptr;
         }
         assert(p->watch == WATCH_NONE); /* Only a peer with a slot is watched. */
         failover_peer_free(fo, p);
@@ -114,7 +114,7 @@ struct failover_peer *failover_peer_by_mac(const struct failover *fo, const uint
         struct failover_peer_mac *m;
 
         HASH_FIND(hh, fo->macs, mac, 6, m);
-        return m ? m->peer : NULL;
+        return m ? m->peer : nullptr;
 }
 
 /* If two members have the same address, the first keeps it. A node that is gone was probably renamed. */
@@ -145,7 +145,7 @@ void failover_peer_add_mac(struct failover *fo, struct failover_peer *p, const u
 const uint8_t *failover_mac_in_subnet(
         const struct node_meta *m, const struct ip *ip, const uint8_t stated[static 6])
 {
-        const uint8_t *found = NULL;
+        const uint8_t *found = nullptr;
 
         for (size_t i = 0; i < m->n_links; i++) {
                 const struct node_meta_link *link = &m->links[i];
@@ -313,7 +313,7 @@ void failover_on_connected(struct failover *fo, uint64_t now_ms)
 {
         fo->connected_ms = now_ms;
         if (fo->isolated)
-                failover_recover(fo, NULL, now_ms);
+                failover_recover(fo, nullptr, now_ms);
         fo->isolated = false;
 }
 

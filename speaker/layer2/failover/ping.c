@@ -13,7 +13,7 @@ static struct failover_path *find_path(const struct failover_peer *p, unsigned l
         for (struct failover_path *path = p->paths; path; path = path->next)
                 if (path->to.lan == lan)
                         return path;
-        return NULL;
+        return nullptr;
 }
 
 static struct failover_path *get_path(struct failover *fo, struct failover_peer *p, unsigned lan)
@@ -37,7 +37,7 @@ void failover_watch_owner(struct failover *fo, struct failover_vip *v, enum fail
         const bool can_ping = v->link.lan != 0 && mac_is_set(s->mac);
         const bool has_port = failover_desired(fo, v)->tcp_port != 0;
         struct failover_peer *p = v->owner;
-        struct failover_path *path = can_ping ? get_path(fo, p, v->link.lan) : NULL;
+        struct failover_path *path = can_ping ? get_path(fo, p, v->link.lan) : nullptr;
         bool keeps_sample;
 
         failover_watch(fo, p, level);

@@ -16,6 +16,6 @@ struct spread_support { /* Zero-initialize before use. */
 };
 
 /* Updates @s from the member list. @next returns the name and the statement of each other live speaker, and
- * then NULL. Returns this speaker's statement. Call again at s->forget_ms, unless that is 0. */
+ * then nullptr. Returns this speaker's statement. Call again at s->forget_ms, unless that is 0. */
 enum node_meta_spread spread_support_update(struct spread_support *s,
         const char *(*next)(void *ctx, enum node_meta_spread *ret), void *ctx, uint64_t now_ms);

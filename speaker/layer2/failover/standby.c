@@ -209,7 +209,7 @@ void failover_step_standby(struct failover *fo, struct failover_vip *v, uint64_t
         assert(owner && p->uses_messages);
         track_since(&v->owner_unfit_ms, owner->fitness != FITNESS_FIT, now_ms);
         if (has_released(v, owner)) {
-                failover_stand_down(fo, v, FAILOVER_CAUSE_WITHDRAWN, NULL, now_ms);
+                failover_stand_down(fo, v, FAILOVER_CAUSE_WITHDRAWN, nullptr, now_ms);
                 failover_mark_slots(fo, v);
         } else if (accepts_offer(fo, v, owner, &o, now_ms)) {
                 accept_offer(fo, v, &o, now_ms);

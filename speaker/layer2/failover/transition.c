@@ -106,12 +106,12 @@ static void begin_tenure(struct failover_vip *v, bool provisional, uint64_t now_
 void failover_acquire(struct failover *fo, struct failover_vip *v, struct failover_event ev, bool provisional,
         uint64_t now_ms)
 {
-        struct failover_peer *previous = v->last_owner == fo->self ? NULL : v->last_owner;
+        struct failover_peer *previous = v->last_owner == fo->self ? nullptr : v->last_owner;
 
         if (v->owner != fo->self)
                 begin_tenure(v, provisional, now_ms);
         ev.type = FAILOVER_EVENT_ACQUIRED;
-        ev.node = previous ? previous->name : NULL;
+        ev.node = previous ? previous->name : nullptr;
         if (!previous)
                 ev.move = FAILOVER_MOVE_NONE;
         if (provisional) {

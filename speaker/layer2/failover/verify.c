@@ -36,7 +36,7 @@ bool failover_recognize_node(
 static bool send_round_probe(
         struct failover *fo, const struct failover_vip *v, unsigned round, uint64_t now_ms)
 {
-        const uint8_t *const targets[] = { v->rival.mac, NOBODY_MAC, NULL };
+        const uint8_t *const targets[] = { v->rival.mac, NOBODY_MAC, nullptr };
 
         return round % 4 == 3 || failover_send_probe(fo, v, targets[round / 4], now_ms);
 }
@@ -109,7 +109,7 @@ enum failover_host failover_verify(struct failover *fo, struct failover_vip *v, 
 void failover_verify_on_reply(struct failover *fo, const uint8_t mac[static 6], uint32_t token)
 {
         const uint32_t offset = token - fo->verify_token;
-        struct failover_vip *v = offset / 2 < fo->set->n ? &fo->vips[offset / 2] : NULL;
+        struct failover_vip *v = offset / 2 < fo->set->n ? &fo->vips[offset / 2] : nullptr;
         const bool is_rival = v && v->state == FAILOVER_VERIFYING && mac_equal(v->rival.mac, mac);
 
         if (!is_rival)

@@ -34,14 +34,14 @@ void join_list_init(struct join_list *j, uint64_t seed)
 void join_list_fini(struct join_list *j)
 {
         free(j->peers);
-        *j = (struct join_list){ .peers = NULL };
+        *j = (struct join_list){ .peers = nullptr };
 }
 
 static struct join_peer *find(const struct join_list *j, const struct swim_addr *addr)
 {
         struct join_peer key = { .addr = *addr };
 
-        return j->n > 0 ? bsearch(&key, j->peers, j->n, sizeof(key), compare_by_address) : NULL;
+        return j->n > 0 ? bsearch(&key, j->peers, j->n, sizeof(key), compare_by_address) : nullptr;
 }
 
 static bool all_tried(const struct join_list *j)

@@ -26,7 +26,7 @@ static void init_traffic(struct memberlist *ml)
 {
         static const char *const directions[] = { "in", "out" }, *const transports[] = { "udp", "tcp" };
         struct memberlist_metrics *s = &ml->metrics;
-        struct metrics_family *messages = NULL, *bytes = NULL, *dropped = NULL;
+        struct metrics_family *messages = nullptr, *bytes = nullptr, *dropped = nullptr;
         const struct metric_def defs[] = {
                 { METRIC_COUNTER, "metallb_memberlist_messages_total",
                         "Memberlist messages; each part of a compound message counts",
@@ -58,7 +58,7 @@ void memberlist_metrics_init(struct memberlist *ml)
 {
         static const char *const states[] = { "alive", "suspect", "dead", "left" };
         struct memberlist_metrics *s = &ml->metrics;
-        struct metrics_family *members = NULL, *joins = NULL;
+        struct metrics_family *members = nullptr, *joins = nullptr;
         const struct metric_def defs[] = {
                 { METRIC_GAUGE, "metallb_memberlist_members",
                         "Members of the memberlist cluster, including this one", .labels = { "state" },

@@ -66,7 +66,7 @@ static void report_join(struct memberlist *ml, const struct swim_addr *peer, boo
                         F_STR("op", "memberDiscovery"), F_UINT("number of other nodes", n.alive - 1));
         if (!is_overdue)
                 return;
-        if (log_limit_ok(&ml->metrics.join_limit, uv_now(ml->loop), JOIN_LOG_INTERVAL_MS, NULL))
+        if (log_limit_ok(&ml->metrics.join_limit, uv_now(ml->loop), JOIN_LOG_INTERVAL_MS, nullptr))
                 log_error("partial join", F_STR("component", "Memberlist"), F_STR("op", "memberDiscovery"),
                         F_UINT("joined", ml->joins.n - join_count_missing(&ml->joins)),
                         F_UINT("expected", ml->joins.n), F_STR("peer", ip_format(&peer->ip, ip)),
@@ -172,7 +172,7 @@ static bool evict_for(struct memberlist_conn *needy, bool by_bytes)
 {
         const struct memberlist_source_load own = inbound_load(needy->ml, &needy->peer.ip);
         size_t most = (by_bytes ? own.buffered : own.n_conns) + 1;
-        struct memberlist_conn *victim = NULL;
+        struct memberlist_conn *victim = nullptr;
 
         for (struct memberlist_conn *c = needy->ml->conns; c; c = c->next) {
                 const struct memberlist_source_load load = inbound_load(c->ml, &c->peer.ip);
@@ -365,7 +365,7 @@ static void process_input(struct memberlist_conn *c)
 {
         CLEANUP(buf_fini) struct buf scratch = BUF_INIT;
         struct memberlist_bytes plain;
-        const char *message = NULL;
+        const char *message = nullptr;
         int r = packet_decode_stream(&plain, &c->ml->packet_conf, &c->stream, (const uint8_t *)c->in.p,
                 c->in.len, &scratch, &message);
 
@@ -425,7 +425,7 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
         if (c->lingering)
                 return;
         if (!reserve_input(c, (size_t)n)) {
-                reject_stream(c, NULL);
+                reject_stream(c, nullptr);
         } else {
                 buf_add(&c->in, b->base, (size_t)n);
                 process_input(c);

@@ -33,7 +33,7 @@ enum memberlist_warning {
 };
 
 struct memberlist_metrics {
-        struct metrics *reg; /* NULL: metrics are disabled */
+        struct metrics *reg; /* nullptr: metrics are disabled */
         struct series *members[4]; /* indexed by enum swim_status */
         /* Indexed by direction (0 in, 1 out) and message type. */
         struct series *messages[2][MEMBERLIST_N_MSG_TYPES];
@@ -70,7 +70,7 @@ struct memberlist {
 
         /* Set when memberlist_leave() is called and when the leave completes, respectively. Never cleared. */
         bool leaving, leave_finished;
-        void (*on_left)(void *ctx); /* may be NULL */
+        void (*on_left)(void *ctx); /* may be nullptr */
         void *on_left_ctx;
         uint64_t leave_due_ms;
 

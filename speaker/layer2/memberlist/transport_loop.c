@@ -36,7 +36,7 @@ void memberlist_queue_event(void *ctx, const struct swim_event *ev)
                 return;
         }
         q = xmalloc(sizeof(*q) + n_name + n_message + n_meta);
-        q->next = NULL;
+        q->next = nullptr;
         q->ev = *ev;
         if (n_message > 0)
                 q->ev.message = memcpy(q->bytes + n_name, ev->message, n_message);
@@ -58,7 +58,7 @@ static struct memberlist_queued_event *pop_event(struct memberlist *ml)
         struct memberlist_queued_event *q = ml->events;
 
         if (!q)
-                return NULL;
+                return nullptr;
         assert(ml->n_events > 0);
         ml->events = q->next;
         ml->n_events--;
@@ -156,7 +156,7 @@ static bool is_member(void *ctx, const struct swim_addr *at)
 {
         struct member_addresses *a = ctx;
 
-        return a->n > 0 && bsearch(at, a->list, a->n, sizeof(*at), compare_by_address) != NULL;
+        return a->n > 0 && bsearch(at, a->list, a->n, sizeof(*at), compare_by_address) != nullptr;
 }
 
 /* Dials the peers that are not members. */

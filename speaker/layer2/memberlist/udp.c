@@ -124,13 +124,13 @@ static void count_message(void *ctx, const uint8_t *bytes, size_t n)
         memberlist_metrics_count_message(ctx, 1, bytes, n);
 }
 
-/* Returns an unused random nonce, or NULL if OpenSSL fails. Nonces are generated in batches, because each call of
- * RAND_bytes() has a high fixed cost. */
+/* Returns an unused random nonce, or nullptr if OpenSSL fails. Nonces are generated in batches, because each
+ * call of RAND_bytes() has a high fixed cost. */
 static const uint8_t *next_nonce(struct memberlist *ml)
 {
         if (ml->n_nonces == 0 && RAND_bytes((uint8_t *)ml->nonces, sizeof(ml->nonces)) == 1)
                 ml->n_nonces = ARRAY_LEN(ml->nonces);
-        return ml->n_nonces > 0 ? ml->nonces[--ml->n_nonces] : NULL;
+        return ml->n_nonces > 0 ? ml->nonces[--ml->n_nonces] : nullptr;
 }
 
 void memberlist_udp_send(

@@ -138,12 +138,12 @@ static void jobs_fini(struct announce_job_list *l)
 struct announce *announce_free(struct announce *a)
 {
         if (!a)
-                return NULL;
+                return nullptr;
         jobs_fini(&a->vips);
         jobs_fini(&a->ifaces);
         free(a->heap);
         free(a);
-        return NULL;
+        return nullptr;
 }
 
 static bool heap_before(const struct announce_job *x, const struct announce_job *y)
@@ -211,7 +211,7 @@ static void enqueue(struct announce *a, struct announce_job *j)
         assert(j->state == JOB_IDLE);
         if (t == PRIO_SLOW_ROUND && !a->ready[t].head)
                 a->slow_until_ms = a->refilled_ms + ANNOUNCE_SLOW_MS;
-        j->next = NULL;
+        j->next = nullptr;
         j->prev = a->ready[t].tail;
         *(j->prev ? &j->prev->next : &a->ready[t].head) = j;
         a->ready[t].tail = j;
@@ -317,7 +317,7 @@ static struct announce_job *find_vip(const struct announce *a, const struct ip *
 {
         size_t at = vip_position(a, ip);
 
-        return at < a->vips.n && ip_equal(&a->vips.v[at]->ip, ip) ? a->vips.v[at] : NULL;
+        return at < a->vips.n && ip_equal(&a->vips.v[at]->ip, ip) ? a->vips.v[at] : nullptr;
 }
 
 void announce_add(struct announce *a, const struct ip *ip)
@@ -531,7 +531,7 @@ static void delay_slow_round(struct announce *a, const struct ip *ip, unsigned f
                         now_ms + SLOW_PAUSE_MAX_MS);
 }
 
-/* Returns the highest-priority ready job that has enough tokens to send now, or NULL. */
+/* Returns the highest-priority ready job that has enough tokens to send now, or nullptr. */
 static struct announce_job *first_ready(struct announce *a)
 {
         for (unsigned t = 0; t < N_PRIORITIES; t++) {
@@ -541,7 +541,7 @@ static struct announce_job *first_ready(struct announce *a)
                         allowed_ms(a, j) <= a->refilled_ms)
                         return j;
         }
-        return NULL;
+        return nullptr;
 }
 
 /* Charges @frames to @j and its buckets. A negative number is a refund. */
@@ -571,7 +571,7 @@ bool announce_pop(struct announce *a, uint64_t now_ms, struct announce_item *ret
                 unschedule(a, j);
                 enqueue(a, j);
         }
-        while (budget > 0 && (j = first_ready(a)) != NULL) {
+        while (budget > 0 && (j = first_ready(a)) != nullptr) {
                 if (next_pair(a, j, &budget, ret)) {
                         spend(a, j, n_frames(ret));
                         frame_limit_add(&a->limit, (unsigned)n_frames(ret), now_ms);

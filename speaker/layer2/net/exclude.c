@@ -34,13 +34,13 @@ struct exclude {
 struct exclude *exclude_free(struct exclude *x)
 {
         if (!x)
-                return NULL;
+                return nullptr;
         for (size_t i = 0; i < x->n; i++)
                 pcre2_code_free(x->v[i]);
         pcre2_match_context_free(x->limits);
         pcre2_match_data_free(x->data);
         free(x);
-        return NULL;
+        return nullptr;
 }
 
 static void insert(char *text, size_t *len, size_t at, const char *what, size_t n)
@@ -122,7 +122,7 @@ static int compile(pcre2_code **ret, const char *pattern, struct err *e)
                 return err_set(e, ERR_TOO_BIG, "a pattern is longer than %d bytes", EXCLUDE_PATTERN_MAX);
         memcpy(text, pattern, len + 1);
         do
-                *ret = pcre2_compile((PCRE2_SPTR)text, len, OPTIONS, &r, &at, NULL);
+                *ret = pcre2_compile((PCRE2_SPTR)text, len, OPTIONS, &r, &at, nullptr);
         while (!*ret && rewrite_for_pcre2(text, &len, at, r));
         if (!*ret && r == PCRE2_ERROR_HEAP_FAILED)
                 alloc_failed();
@@ -142,8 +142,8 @@ static struct exclude *exclude_new(size_t n)
 {
         struct exclude *x = xcalloc(1, sizeof(*x) + n * sizeof(x->v[0]));
 
-        x->data = pcre2_match_data_create(1, NULL);
-        x->limits = pcre2_match_context_create(NULL);
+        x->data = pcre2_match_data_create(1, nullptr);
+        x->limits = pcre2_match_context_create(nullptr);
         if (!x->data || !x->limits)
                 alloc_failed();
         (void)pcre2_set_match_limit(x->limits, MATCH_LIMIT);
@@ -154,15 +154,15 @@ static struct exclude *exclude_new(size_t n)
 
 static int from_tree(struct exclude **ret, const cJSON *tree, struct err *e)
 {
-        CLEANUP(exclude_freep) struct exclude *x = NULL;
-        const cJSON *list = NULL, *item;
+        CLEANUP(exclude_freep) struct exclude *x = nullptr;
+        const cJSON *list = nullptr, *item;
         int n, r;
 
         if (!cJSON_IsNull(tree) && !cJSON_IsObject(tree))
                 return err_set(e, ERR_MALFORMED, "expected a mapping with the list " KEY);
         list = cJSON_GetObjectItem(tree, KEY); /* The lookup is case-insensitive, as in MetalLB. */
         if (cJSON_IsNull(list))
-                list = NULL;
+                list = nullptr;
         if (list && !cJSON_IsArray(list))
                 return err_set(e, ERR_MALFORMED, KEY " must be a list");
         n = list ? cJSON_GetArraySize(list) : 0;
@@ -170,7 +170,7 @@ static int from_tree(struct exclude **ret, const cJSON *tree, struct err *e)
                 return err_set(e, ERR_TOO_BIG, KEY " has more than %d patterns", EXCLUDE_COUNT_MAX);
         x = exclude_new((size_t)n);
         cJSON_ArrayForEach (item, list) {
-                CLEANUP(freep) char *plain = NULL;
+                CLEANUP(freep) char *plain = nullptr;
                 /* An unquoted number or boolean is treated as a string too. */
                 bool unquoted = cJSON_IsNumber(item) || cJSON_IsBool(item);
 
@@ -189,7 +189,7 @@ static int from_tree(struct exclude **ret, const cJSON *tree, struct err *e)
 
 int exclude_parse(struct exclude **ret, const char *yaml, size_t len, struct err *e)
 {
-        CLEANUP(json_deletep) cJSON *tree = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
         int r = yaml_parse(&tree, yaml, len, e);
 
         return r < 0 ? r : from_tree(ret, tree, e);

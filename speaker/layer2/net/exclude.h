@@ -26,6 +26,6 @@ int exclude_parse(struct exclude **ret, const char *yaml, size_t len, struct err
 struct exclude *exclude_free(struct exclude *x);
 DEFINE_CLEANUP(struct exclude, exclude_free);
 
-/* Returns whether any pattern matches @name. A NULL @x excludes nothing. Only one thread at a time may use
+/* Returns whether any pattern matches @name. A nullptr @x excludes nothing. Only one thread at a time may use
  * @x. */
 bool exclude_matches(const struct exclude *x, const char *name);

@@ -57,7 +57,7 @@ static struct linktab_link *link_free(struct linktab_link *l)
         if (l)
                 free(l->addrs);
         free(l);
-        return NULL;
+        return nullptr;
 }
 DEFINE_CLEANUP(struct linktab_link, link_free);
 
@@ -69,12 +69,12 @@ struct linktab *linktab_new(void)
 struct linktab *linktab_free(struct linktab *t)
 {
         if (!t)
-                return NULL;
+                return nullptr;
         for (size_t i = 0; i < t->n; i++)
                 (void)link_free(t->v[i]);
         free(t->v);
         free(t);
-        return NULL;
+        return nullptr;
 }
 
 size_t linktab_count(const struct linktab *t)
@@ -107,7 +107,7 @@ static struct linktab_link *find(const struct linktab *t, unsigned index)
 {
         size_t at = position(t, index);
 
-        return at < t->n && t->v[at]->index == index ? t->v[at] : NULL;
+        return at < t->n && t->v[at]->index == index ? t->v[at] : nullptr;
 }
 
 const struct linktab_link *linktab_find(const struct linktab *t, unsigned index)
@@ -120,7 +120,7 @@ const struct linktab_link *linktab_by_mac(const struct linktab *t, const uint8_t
         for (size_t i = 0; i < t->n; i++)
                 if (eth_mac_equal(t->v[i]->mac, mac))
                         return t->v[i];
-        return NULL;
+        return nullptr;
 }
 
 bool linktab_has_own_subnet(const struct linktab_link *l)
@@ -133,7 +133,7 @@ bool linktab_has_own_subnet(const struct linktab_link *l)
 
 bool linktab_bond_may_use_mac(const struct linktab *t, const struct linktab_link *l)
 {
-        const struct linktab_link *bond = l->in_bond ? find(t, l->master) : NULL;
+        const struct linktab_link *bond = l->in_bond ? find(t, l->master) : nullptr;
 
         return bond && !eth_mac_equal(bond->mac, l->mac);
 }
@@ -275,7 +275,7 @@ static bool links_equal(const struct linktab_link *a, const struct linktab_link 
 static void clear_addrs(struct linktab_link *l)
 {
         free(l->addrs);
-        l->addrs = NULL;
+        l->addrs = nullptr;
         l->n_addrs = 0;
 }
 
@@ -285,7 +285,7 @@ static void clear_addrs(struct linktab_link *l)
  * bridge for linktab_propagate_notify(). */
 static void mark_master_pending(struct linktab *t, const struct linktab_link *member)
 {
-        struct linktab_link *master = member->notify_seq ? find(t, member->master) : NULL;
+        struct linktab_link *master = member->notify_seq ? find(t, member->master) : nullptr;
 
         if (master)
                 master->notify_pending = true;
@@ -298,12 +298,12 @@ void linktab_propagate_notify(struct linktab *t)
         do { /* One pass per level of stacking, and the kernel allows eight levels. */
                 more = false;
                 for (size_t i = 0; i < t->n; i++) {
-                        struct linktab_link *l = t->v[i], *lower = l->lower ? find(t, l->lower) : NULL,
+                        struct linktab_link *l = t->v[i], *lower = l->lower ? find(t, l->lower) : nullptr,
                                             *master;
 
                         if (!l->notify_pending && lower && lower->notify_pending)
                                 more = l->notify_pending = true;
-                        master = l->notify_pending ? find(t, l->master) : NULL;
+                        master = l->notify_pending ? find(t, l->master) : nullptr;
                         if (master && !master->notify_pending)
                                 more = master->notify_pending = true;
                 }
@@ -358,7 +358,7 @@ static void new_link(struct linktab *t, struct rtnl_span s, struct linktab_resul
                 result->needs_dump = true;
         free(old->addrs);
         *old = *updated;
-        updated->addrs = NULL;
+        updated->addrs = nullptr;
         result->changed = true;
 }
 
@@ -430,7 +430,7 @@ static struct linktab_addr *find_addr(struct linktab_link *l, const struct linkt
                 if (ip_equal(&l->addrs[i].ip, &a->ip) && l->addrs[i].subnet.len == a->subnet.len &&
                         ip_equal(&l->addrs[i].subnet.ip, &a->subnet.ip))
                         return &l->addrs[i];
-        return NULL;
+        return nullptr;
 }
 
 static void new_addr(struct linktab *t, struct rtnl_span s, struct linktab_result *result)
@@ -465,7 +465,7 @@ static void del_addr(struct linktab *t, struct rtnl_span s, struct linktab_resul
         if (!addr_parse(&a, &index, s))
                 return;
         l = find(t, index);
-        old = l ? find_addr(l, &a) : NULL;
+        old = l ? find_addr(l, &a) : nullptr;
         if (!old)
                 return;
         if (l->n_addrs == LINKTAB_ADDRS_MAX)

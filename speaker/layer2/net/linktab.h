@@ -86,8 +86,8 @@ bool linktab_sweep(struct linktab *t); /* returns true if anything was removed *
 
 size_t linktab_count(const struct linktab *t);
 const struct linktab_link *linktab_at(const struct linktab *t, size_t i); /* entries are sorted by ifindex */
-const struct linktab_link *linktab_find(const struct linktab *t, unsigned index); /* NULL: not found */
-/* Returns an interface with this MAC, or NULL. */
+const struct linktab_link *linktab_find(const struct linktab *t, unsigned index); /* nullptr: not found */
+/* Returns an interface with this MAC, or nullptr. */
 const struct linktab_link *linktab_by_mac(const struct linktab *t, const uint8_t mac[static 6]);
 /* False if @l has only link-local addresses, as the interfaces of containers and virtual machines do. */
 bool linktab_has_own_subnet(const struct linktab_link *l);

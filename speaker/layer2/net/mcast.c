@@ -136,7 +136,7 @@ static void leave(struct mcast *g, const struct mcast_entry *j)
         g->sockets[j->socket].full = false;
 }
 
-/* Joins or rejoins @desired as needed and returns its entry. @old is the existing entry, or NULL. */
+/* Joins or rejoins @desired as needed and returns its entry. @old is the existing entry, or nullptr. */
 static struct mcast_entry reconcile_membership(
         struct mcast *g, const struct mcast_membership *desired, const struct mcast_entry *old)
 {
@@ -184,7 +184,7 @@ static void sync_work(uv_work_t *w)
                 while (old < g->n && cmp(&g->v[old].m, &g->desired[i]) < 0)
                         leave(g, &g->v[old++]);
                 exists = old < g->n && cmp(&g->v[old].m, &g->desired[i]) == 0;
-                v[i] = reconcile_membership(g, &g->desired[i], exists ? &g->v[old++] : NULL);
+                v[i] = reconcile_membership(g, &g->desired[i], exists ? &g->v[old++] : nullptr);
         }
         while (old < g->n)
                 leave(g, &g->v[old++]);
@@ -228,7 +228,7 @@ static void after_sync(uv_work_t *w, int status)
         assert(g->busy);
         g->busy = false;
         if (g->closer.closing)
-                /* fails only if the work callback is NULL */
+                /* fails only if the work callback is nullptr */
                 (void)uv_queue_work(g->loop, &g->work, close_work, after_close);
         else if (g->has_next)
                 start_sync(g);

@@ -206,7 +206,7 @@ void ndp_build_reply(
 void ndp_build_announcement(
         uint8_t out[static NDP_FRAME_LEN], const struct ip *ip, const uint8_t mac[static 6])
 {
-        build_advertisement(out, ip, mac, NULL);
+        build_advertisement(out, ip, mac, nullptr);
 }
 
 struct ip ndp_solicited_node_group(const struct ip *ip)

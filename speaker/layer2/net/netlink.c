@@ -48,7 +48,7 @@ struct netlink_monitor {
 
 const struct linktab *netlink_monitor_table(const struct netlink_monitor *l)
 {
-        return l->ready ? l->tab : NULL;
+        return l->ready ? l->tab : nullptr;
 }
 
 static void on_timer(uv_timer_t *t);
@@ -187,12 +187,12 @@ static void on_readable(uv_poll_t *p, int status, int events)
 static struct netlink_monitor *monitor_free(struct netlink_monitor *l)
 {
         if (!l)
-                return NULL;
+                return nullptr;
         if (l->fd >= 0)
                 (void)close(l->fd); /* a failure cannot be handled */
         (void)linktab_free(l->tab);
         free(l);
-        return NULL;
+        return nullptr;
 }
 DEFINE_CLEANUP(struct netlink_monitor, monitor_free);
 

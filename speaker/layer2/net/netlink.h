@@ -17,7 +17,7 @@ struct netlink_monitor;
 int netlink_monitor_new(struct netlink_monitor **ret, uv_loop_t *loop, void (*on_change)(void *ctx),
         void *ctx, struct err *e) MUST_CHECK;
 void netlink_monitor_close(struct netlink_monitor *l, void (*closed)(void *ctx), void *ctx);
-/* Returns the table (borrowed), or NULL until the first dump is complete. */
+/* Returns the table (borrowed), or nullptr until the first dump is complete. */
 const struct linktab *netlink_monitor_table(const struct netlink_monitor *l);
 /* For each IPv4 address in @ips, stores in @ret the ifindex of the local interface that has it, or 0.
  * Interfaces that cannot announce are included. This needs no monitor, and its cost does not depend on how

@@ -41,7 +41,7 @@ struct node_macs_sweep {
 };
 
 struct node_macs {
-        struct node_macs_table *table; /* May be NULL. */
+        struct node_macs_table *table; /* May be nullptr. */
         struct tree cache;
         struct node_macs_sweep sweeps[NODE_MACS_SWEEPS];
         uint64_t listen_until_ms;
@@ -97,7 +97,7 @@ struct node_macs_table *node_macs_table_new(const struct node_macs_address *v, s
 
 static const struct node_macs_address *find_address(const struct node_macs *m, const struct ip *ip)
 {
-        return m->table ? bsearch(ip, m->table->v, m->table->n, sizeof(m->table->v[0]), by_ip) : NULL;
+        return m->table ? bsearch(ip, m->table->v, m->table->n, sizeof(m->table->v[0]), by_ip) : nullptr;
 }
 
 bool node_macs_has_address(const struct node_macs *m, const char *node, const struct ip *ip)
@@ -145,7 +145,7 @@ static struct node_macs_entry *add_entry(struct node_macs *m, const uint8_t mac[
 
         purge(m, now_ms);
         if (m->cache.n >= 2 * m->table->n + NODE_MACS_OTHERS)
-                return NULL;
+                return nullptr;
         e = xcalloc(1, sizeof(*e));
         memcpy(e->mac, mac, 6);
         e->pending_until_ms = now_ms + NODE_MACS_REPLY_MS;
@@ -153,7 +153,7 @@ static struct node_macs_entry *add_entry(struct node_macs *m, const uint8_t mac[
         return e;
 }
 
-/* Returns NULL if there is no entry and no room for one. */
+/* Returns nullptr if there is no entry and no room for one. */
 static struct node_macs_entry *use_entry(struct node_macs *m, const uint8_t mac[static 6], uint64_t now_ms)
 {
         struct tree_node *found = tree_find(&m->cache, mac, compare_mac);
@@ -167,14 +167,14 @@ static struct node_macs_entry *use_entry(struct node_macs *m, const uint8_t mac[
 static const struct node_macs_address *answered_address(
         const struct node_macs *m, const struct node_macs_entry *e, uint64_t now_ms)
 {
-        return now_ms < e->answered_until_ms ? find_address(m, &e->ip) : NULL;
+        return now_ms < e->answered_until_ms ? find_address(m, &e->ip) : nullptr;
 }
 
 void node_macs_on_reply(
         struct node_macs *m, const struct ip *ip, const uint8_t mac[static 6], uint64_t now_ms)
 {
-        const struct node_macs_address *address = now_ms < m->listen_until_ms ? find_address(m, ip) : NULL;
-        struct node_macs_entry *e = address ? use_entry(m, mac, now_ms) : NULL;
+        const struct node_macs_address *address = now_ms < m->listen_until_ms ? find_address(m, ip) : nullptr;
+        struct node_macs_entry *e = address ? use_entry(m, mac, now_ms) : nullptr;
         const struct node_macs_address *earlier;
         bool is_second_node;
 
@@ -197,7 +197,7 @@ static struct node_macs_sweep *find_sweep(struct node_macs *m, unsigned ifindex)
         for (size_t i = 0; i < NODE_MACS_SWEEPS; i++)
                 if (m->sweeps[i].ifindex == ifindex)
                         return &m->sweeps[i];
-        return NULL;
+        return nullptr;
 }
 
 static void start_sweep(struct node_macs *m, unsigned ifindex, uint64_t now_ms)
@@ -276,12 +276,12 @@ struct node_macs_result node_macs_find(
         struct node_macs *m, const uint8_t mac[static 6], unsigned ifindex, uint64_t now_ms)
 {
         const bool any_without_speaker = m->table && m->table->n_without_speaker > 0;
-        struct node_macs_entry *e = any_without_speaker ? use_entry(m, mac, now_ms) : NULL;
+        struct node_macs_entry *e = any_without_speaker ? use_entry(m, mac, now_ms) : nullptr;
         const struct node_macs_address *address;
         bool is_wanted;
 
         if (!e)
-                return (struct node_macs_result){ .address = NULL };
+                return (struct node_macs_result){ .address = nullptr };
         if (now_ms >= e->next_sweep_ms) {
                 e->retry_ms = MIN(MAX(2 * e->retry_ms, (uint32_t)RETRY_MS), (uint32_t)REFRESH_MS);
                 e->next_sweep_ms = now_ms + e->retry_ms;
@@ -289,7 +289,7 @@ struct node_macs_result node_macs_find(
         }
         address = answered_address(m, e, now_ms);
         is_wanted = address && !address->has_speaker && now_ms >= e->proxy_until_ms;
-        return (struct node_macs_result){ is_wanted ? address : NULL, now_ms < e->pending_until_ms };
+        return (struct node_macs_result){ is_wanted ? address : nullptr, now_ms < e->pending_until_ms };
 }
 
 /* ---- lifecycle ---- */
@@ -315,10 +315,10 @@ struct node_macs *node_macs_new(void)
 struct node_macs *node_macs_free(struct node_macs *m)
 {
         if (!m)
-                return NULL;
-        for (struct tree_node *node; (node = tree_pop_any(&m->cache)) != NULL;)
+                return nullptr;
+        for (struct tree_node *node; (node = tree_pop_any(&m->cache)) != nullptr;)
                 free(entry_of(node));
         free(m->table);
         free(m);
-        return NULL;
+        return nullptr;
 }

@@ -37,8 +37,8 @@ DEFINE_CLEANUP(struct node_macs, node_macs_free);
 void node_macs_set_table(struct node_macs *m, struct node_macs_table *table); /* Takes ownership of @table. */
 
 struct node_macs_result {
-        /* The address for which the MAC address answered; NULL if it belongs to no Node without a speaker. Valid until
-         * the next node_macs_set_table(). */
+        /* The address for which the MAC address answered; nullptr if it belongs to no Node without a speaker.
+         * Valid until the next node_macs_set_table(). */
         const struct node_macs_address *address;
         bool pending; /* The MAC address is new, and its reply may still arrive. */
 };
@@ -52,7 +52,7 @@ void node_macs_on_reply(
         struct node_macs *m, const struct ip *ip, const uint8_t mac[static 6], uint64_t now_ms);
 
 struct node_macs_io {
-        /* Returns NULL if the interface cannot be used, which ends its sweep. */
+        /* Returns nullptr if the interface cannot be used, which ends its sweep. */
         const struct linktab_link *(*get_link)(void *ctx, unsigned ifindex);
         /* Asks all hosts on @l for @ip. Returns false if the request must be tried again later. */
         bool (*ask)(void *ctx, const struct linktab_link *l, const struct ip *ip);

@@ -153,7 +153,7 @@ static void *open_one(void *arg)
 
         if (!p) {
                 (void)err_set(&ps->error, 0, "%s: %s", ps->open_name, text);
-                return NULL;
+                return nullptr;
         }
         status = activate(p, ps);
         if (status < 0)
@@ -168,7 +168,7 @@ static void *open_one(void *arg)
         ps->iface_changed = p && iface_has_changed(ps, status);
         if (p)
                 pcap_close(p);
-        return NULL;
+        return nullptr;
 }
 
 static void *close_one(void *arg)
@@ -176,7 +176,7 @@ static void *close_one(void *arg)
         struct packet_socket *ps = arg;
 
         pcap_close(TAKE(ps->pcap));
-        return NULL;
+        return nullptr;
 }
 
 /* Runs @operation on all sockets in @list at the same time, using short-lived threads. Runs in the thread
@@ -198,7 +198,7 @@ static void run_in_parallel(struct packet_socket *list, void *(*operation)(void 
         }
         (void)operation(list);
         while (n > 0)
-                (void)pthread_join(threads[--n], NULL); /* cannot fail: each thread is joined once */
+                (void)pthread_join(threads[--n], nullptr); /* cannot fail: each thread is joined once */
         (void)pthread_attr_destroy(&attr);
 }
 
@@ -256,7 +256,7 @@ static void on_poll_closed(uv_handle_t *h)
 
         start_close(ps);
         if (!ps->closer.closing)
-                ps->on_state(ps->ctx, false, NULL);
+                ps->on_state(ps->ctx, false, nullptr);
 }
 
 static void stop_polling(struct packet_socket *ps)
@@ -325,7 +325,7 @@ static void finish_open(struct packet_socket *ps)
                         (void)err_set(&ps->error, 0, "%s: packet socket: %s", ps->name, err_name(e));
         }
         if (e == 0) {
-                for (unsigned i = 0; i < DRAIN_MAX && pcap_dispatch(ps->pcap, -1, ignore_frame, NULL) > 0;
+                for (unsigned i = 0; i < DRAIN_MAX && pcap_dispatch(ps->pcap, -1, ignore_frame, nullptr) > 0;
                         i++)
                         continue;
                 ps->last_drops = 0;
@@ -334,7 +334,7 @@ static void finish_open(struct packet_socket *ps)
                 ps->backoff_ms = BACKOFF_MIN_MS;
                 /* fails only for a closing handle */
                 (void)uv_poll_start(&ps->poll, UV_READABLE, on_readable);
-                ps->on_state(ps->ctx, true, NULL);
+                ps->on_state(ps->ctx, true, nullptr);
                 return;
         }
         ps->fd = -1;
@@ -355,7 +355,7 @@ static struct packet_socket *queue_pop(struct packet_socket **list)
         struct packet_socket *ps = *list;
 
         *list = ps->next;
-        ps->next = NULL;
+        ps->next = nullptr;
         return ps;
 }
 
@@ -422,7 +422,7 @@ static void start_batches(struct packet_socket_batcher *batcher)
         for (unsigned i = 0; i < PACKET_SOCKET_BATCHES; i++) {
                 struct packet_socket_batch *open = &batcher->opening[i], *close = &batcher->closing[i];
 
-                /* uv_queue_work() fails only if the work callback is NULL. */
+                /* uv_queue_work() fails only if the work callback is nullptr. */
                 if (!open->list && batcher->opens) {
                         fill_batch(open, batcher, &batcher->opens);
                         if (open->list)

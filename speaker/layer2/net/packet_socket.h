@@ -32,7 +32,7 @@ struct packet_socket;
 struct packet_socket_batch {
         uv_work_t work;
         struct packet_socket_batcher *batcher;
-        struct packet_socket *list; /* the sockets in this batch; NULL: the batch is idle */
+        struct packet_socket *list; /* the sockets in this batch; nullptr: the batch is idle */
 };
 
 /* Shared by all packet sockets of a loop, and must outlive them. Initialise it to zero. */
@@ -53,7 +53,7 @@ struct packet_socket_conf {
         void (*on_frame)(void *ctx, const uint8_t *frame, size_t len, uint64_t at_ns);
         /* Called after every state change:
          * - The socket is open: @open is true.
-         * - The socket failed and will be reopened: @open is false and @error is NULL.
+         * - The socket failed and will be reopened: @open is false and @error is nullptr.
          * - The socket could not be opened and will be retried: @open is false and @error is set. This is
          *   reported once per series of failures. The first failure is not reported if the interface was
          *   removed or changed meanwhile. */

@@ -40,7 +40,7 @@ int ratelimit_new(struct ratelimit **ret, uint32_t rate_s, uint64_t salt)
 struct ratelimit *ratelimit_free(struct ratelimit *l)
 {
         free(l);
-        return NULL;
+        return nullptr;
 }
 
 static struct ratelimit_bucket *bucket_of(struct ratelimit *l, uint64_t mac, uint64_t now_ms)

@@ -153,12 +153,12 @@ static bool ask(struct reach *r, const struct linktab_link *l, const uint8_t *ma
 
 bool reach_resolve(struct reach *r, const struct linktab_link *l, const struct ip *ip, uint32_t token)
 {
-        return ask(r, l, NULL, ip, token, false);
+        return ask(r, l, nullptr, ip, token, false);
 }
 
 bool reach_ask_all(struct reach *r, const struct linktab_link *l, const struct ip *ip)
 {
-        return send_query(r, l, NULL, ip);
+        return send_query(r, l, nullptr, ip);
 }
 
 /* ---- Gateways and neighbors ---- */
@@ -168,7 +168,7 @@ static struct reach_link *find_link(struct reach *r, unsigned ifindex)
         for (size_t i = 0; i < LINKS_MAX; i++)
                 if (r->links[i].hosts.ifindex == ifindex)
                         return &r->links[i];
-        return NULL;
+        return nullptr;
 }
 
 /* Returns the cache entry of the interface, after reading the kernel's tables if the entry has expired. */
@@ -250,7 +250,7 @@ static bool query_witness(
         }
         /* A gateway is asked by broadcast, because its MAC may be unknown or may have changed. */
         if (host->ip.family == IP_NONE ||
-                !ask(r, l, reach_hosts_gateway(h, &host->ip) ? NULL : host->mac, &host->ip, token, true))
+                !ask(r, l, reach_hosts_gateway(h, &host->ip) ? nullptr : host->mac, &host->ip, token, true))
                 return false;
         link->next_queried += other;
         link->query_other = !other;
@@ -281,7 +281,7 @@ bool reach_is_gateway(
         for (size_t i = 0; i < link->hosts.n_gateways; i++) {
                 const struct reach_host *gateway = &link->hosts.gateways[i];
 
-                if (link->unresolved[i] && send_query(r, l, NULL, &gateway->ip))
+                if (link->unresolved[i] && send_query(r, l, nullptr, &gateway->ip))
                         link->unresolved[i] = false;
                 if (!eth_mac_is_unicast(mac) || !eth_mac_equal(gateway->mac, mac))
                         continue;
@@ -475,7 +475,7 @@ static void on_descriptor_closed(uv_work_t *w, int status UNUSED) /* The work is
 /* The sockets are closed in parallel, so that they share one grace period. */
 static void queue_close(struct reach_socket *s)
 {
-        /* uv_queue_work() fails only if the work callback is NULL. */
+        /* uv_queue_work() fails only if the work callback is nullptr. */
         (void)uv_queue_work(s->reach->loop, &s->close_work, close_descriptor, on_descriptor_closed);
 }
 

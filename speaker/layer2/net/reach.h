@@ -23,17 +23,17 @@ struct reach_conf { /* reach_new() copies this struct. */
         void (*on_message)(
                 void *ctx, unsigned ifindex, const uint8_t mac[static 6], const uint8_t *bytes, size_t n);
         void *ctx;
-        /* Called before each ARP request or neighbor solicitation for @ip; false drops it. May be NULL. */
+        /* Called before each ARP request or neighbor solicitation for @ip; false drops it. May be nullptr. */
         bool (*allow_query)(void *ctx, const struct ip *ip);
         uint32_t witness_query_ms; /* Shortest interval between the requests of reach_witnesses(). */
-        /* Called for each ARP reply and neighbor advertisement that maps @ip to @mac. May be NULL. */
+        /* Called for each ARP reply and neighbor advertisement that maps @ip to @mac. May be nullptr. */
         void (*on_neighbor)(void *ctx, const struct ip *ip, const uint8_t mac[static 6]);
 };
 
 /* If the sockets cannot be opened, the functions that send return false, and retry opening at most once per
  * second. */
 struct reach *reach_new(uv_loop_t *loop, const struct reach_conf *conf) MUST_CHECK;
-/* Closes the sockets and then calls @closed, which may be NULL. No other callback follows this call. */
+/* Closes the sockets and then calls @closed, which may be nullptr. No other callback follows this call. */
 void reach_close(struct reach *r, void (*closed)(void *ctx), void *ctx);
 
 /* Sends a TCP SYN for @ip and @port to @mac. A SYN-ACK or an RST gives on_reply, and a SYN-ACK is answered with
@@ -41,9 +41,9 @@ void reach_close(struct reach *r, void (*closed)(void *ctx), void *ctx);
  * entries. Returns false if @l has no suitable source address (see reach_source()). */
 bool reach_syn(struct reach *r, const struct linktab_link *l, const uint8_t mac[static 6],
         const struct ip *ip, uint16_t port, uint32_t token);
-/* Sends an ICMP or ICMPv6 echo request for @ip to @mac. The echo reply gives on_reply. If @ip is NULL, the
- * request is for ff02::1, which needs no knowledge of the host's addresses. Returns false if @l has no suitable
- * source address. */
+/* Sends an ICMP or ICMPv6 echo request for @ip to @mac. The echo reply gives on_reply. If @ip is nullptr, the
+ * request is for ff02::1, which needs no knowledge of the host's addresses. Returns false if @l has no
+ * suitable source address. */
 bool reach_echo(struct reach *r, const struct linktab_link *l, const uint8_t mac[static 6],
         const struct ip *ip, uint32_t token);
 /* Sends a broadcast ARP request or a multicast neighbor solicitation for @ip. Each reply on @l within 2 s gives
@@ -57,7 +57,7 @@ bool reach_ask_all(struct reach *r, const struct linktab_link *l, const struct i
  * most recently confirmed. Up to four of them get a ping. Many switches limit ARP, so at most one gets an ARP
  * request or neighbor solicitation, and only if pings have gone unanswered for witness_query_ms. */
 bool reach_witnesses(struct reach *r, const struct linktab_link *l, uint32_t token);
-/* True if @mac belongs to a default gateway on @l, and @except (which may be NULL) is not that gateway's
+/* True if @mac belongs to a default gateway on @l, and @except (which may be nullptr) is not that gateway's
  * address. If the kernel does not know a gateway's MAC, this resolves it for a later call. */
 bool reach_is_gateway(
         struct reach *r, const struct linktab_link *l, const uint8_t mac[static 6], const struct ip *except);

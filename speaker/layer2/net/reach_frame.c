@@ -47,7 +47,7 @@ static uint16_t checksum(uint32_t sum, const uint8_t *p, size_t n)
 const struct ip *reach_source(const struct linktab_link *l, const struct ip *to)
 {
         const bool link_scope = ip_is_link_local(to) || ip_is_multicast(to);
-        const struct ip *first = NULL, *with_subnet = NULL;
+        const struct ip *first = nullptr, *with_subnet = nullptr;
 
         for (size_t i = 0; i < l->n_addrs; i++) {
                 const struct linktab_addr *a = &l->addrs[i];
@@ -60,7 +60,7 @@ const struct ip *reach_source(const struct linktab_link *l, const struct ip *to)
                 if (!first)
                         first = &a->ip;
                 if (!with_subnet)
-                        with_subnet = a->subnet.len < ip_bits(to) ? &a->ip : NULL;
+                        with_subnet = a->subnet.len < ip_bits(to) ? &a->ip : nullptr;
         }
         return with_subnet ? with_subnet : first;
 }

@@ -39,9 +39,9 @@ struct reach_input { /* A received frame. Fields that do not apply to its kind a
         size_t n_message;
 };
 
-/* Returns the address of @l to use as the source for @to, or NULL. An address whose subnet contains @to is
- * preferred, and then one with any subnet, because a /32 or /128 may be a floating IP that other nodes have too. An
- * IPv6 source is link-local exactly if @to is link-local or multicast. */
+/* Returns the address of @l to use as the source for @to, or nullptr. An address whose subnet contains @to is
+ * preferred, and then one with any subnet, because a /32 or /128 may be a floating IP that other nodes have
+ * too. An IPv6 source is link-local exactly if @to is link-local or multicast. */
 const struct ip *reach_source(const struct linktab_link *l, const struct ip *to);
 /* The same, but prefers @own if @l has it. That is an address that is certainly no floating IP, because hosts cache the
  * sender of an ARP request. */
@@ -54,8 +54,8 @@ bool reach_build_echo(struct reach_frame *ret, const struct linktab_link *l, con
         const struct ip *ip, uint32_t token);
 /* Builds the RST that aborts the connection of @syn_ack. */
 void reach_build_rst(struct reach_frame *ret, const struct reach_input *syn_ack);
-/* Builds an ARP request or neighbor solicitation for @ip. It goes to @mac, or to all hosts if @mac is NULL. If
- * @l has no address, the source is 0.0.0.0 or the link-local address derived from its MAC. */
+/* Builds an ARP request or neighbor solicitation for @ip. It goes to @mac, or to all hosts if @mac is
+ * nullptr. If @l has no address, the source is 0.0.0.0 or the link-local address derived from its MAC. */
 void reach_build_query(
         struct reach_frame *ret, const struct linktab_link *l, const uint8_t *mac, const struct ip *ip);
 /* Returns false if @n exceeds REACH_MESSAGE_MAX. */

@@ -17,7 +17,7 @@ struct reach_host *reach_hosts_gateway(struct reach_hosts *h, const struct ip *i
         for (size_t i = 0; i < h->n_gateways; i++)
                 if (ip_equal(&h->gateways[i].ip, ip))
                         return &h->gateways[i];
-        return NULL;
+        return nullptr;
 }
 
 static void add_gateway(void *ctx, const struct rtnl_next_hop *hop)

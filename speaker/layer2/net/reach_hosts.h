@@ -25,5 +25,5 @@ struct reach_hosts {
 bool reach_hosts_parse(struct reach_hosts *h, const void *bytes, size_t len);
 /* Reads the tables synchronously; the kernel responds immediately. Returns 0, or -errno without changing *ret. */
 int reach_hosts_read(struct reach_hosts *ret, unsigned ifindex) MUST_CHECK;
-/* Returns the gateway with the address @ip, or NULL. */
+/* Returns the gateway with the address @ip, or nullptr. */
 struct reach_host *reach_hosts_gateway(struct reach_hosts *h, const struct ip *ip);

@@ -29,7 +29,7 @@ struct segment *segment_new(void)
 struct segment *segment_free(struct segment *s)
 {
         free(s);
-        return NULL;
+        return nullptr;
 }
 
 static bool share_iface(const struct segment_pair *x, const struct segment_pair *y)
@@ -102,14 +102,14 @@ static void remove_pair(struct segment *s, unsigned from, unsigned on)
                         s->v[i] = s->v[--s->n];
 }
 
-/* Returns a pair with sender @from that has missed too many announcements, or NULL. */
+/* Returns a pair with sender @from that has missed too many announcements, or nullptr. */
 static const struct segment_pair *find_expired(const struct segment *s, unsigned from, uint64_t now_ms)
 {
         for (size_t i = 0; i < s->n; i++)
                 if (s->v[i].from == from && !s->v[i].stacked && s->v[i].missed > SEGMENT_MISSES &&
                         now_ms - s->v[i].missed_ms >= SEGMENT_GRACE_MS)
                         return &s->v[i];
-        return NULL;
+        return nullptr;
 }
 
 bool segment_record_sent(struct segment *s, unsigned from, uint64_t now_ms,
@@ -127,7 +127,7 @@ bool segment_record_sent(struct segment *s, unsigned from, uint64_t now_ms,
                         p->missed_ms = now_ms;
                 p->missed++;
         }
-        while ((expired = find_expired(s, from, now_ms)) != NULL) {
+        while ((expired = find_expired(s, from, now_ms)) != nullptr) {
                 remove_pair(s, expired->from, expired->on);
                 removed = true;
         }

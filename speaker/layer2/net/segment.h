@@ -29,7 +29,7 @@ bool segment_record_received(struct segment *s, unsigned from, unsigned on);
 /* Records that @upper is stacked on @lower. Returns true if the pair is new. */
 bool segment_record_stacked(struct segment *s, unsigned upper, unsigned lower);
 /* Records an announcement sent from @from. It is expected only on interfaces for which @listens returns true
- * (on all if @listens is NULL). Returns true if a pair was removed for missing too many announcements. */
+ * (on all if @listens is nullptr). Returns true if a pair was removed for missing too many announcements. */
 bool segment_record_sent(struct segment *s, unsigned from, uint64_t now_ms,
         bool (*listens)(const void *ctx, unsigned index), const void *ctx);
 void segment_clear_stacked(struct segment *s); /* Removes all pairs added by segment_record_stacked(). */

@@ -95,11 +95,11 @@ static void sweep_unreferenced(struct candidate_list_table *table)
 struct candidate_list *candidate_list_get(
         struct candidate_list_table *table, const struct candidate_list_entry *entries, size_t n)
 {
-        struct interned_list *fresh, *existing = NULL;
+        struct interned_list *fresh, *existing = nullptr;
 
         n = MIN(n, (size_t)CANDIDATE_LIST_MAX);
         if (n == 0)
-                return NULL;
+                return nullptr;
         fresh = list_new(entries, n);
         if (table)
                 HASH_FIND(hh, table->lists, key_of(fresh), fresh->key_len, existing);

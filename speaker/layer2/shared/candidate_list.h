@@ -22,7 +22,7 @@ struct candidate_list_entry { /* One node that may announce the VIP. */
         bool is_fallback; /* See elect_node_result.is_fallback. */
 };
 
-struct candidate_list { /* An empty list is represented by a NULL pointer. */
+struct candidate_list { /* An empty list is represented by nullptr. */
         /* Hash of the entries. Equal lists have equal digests, even if they are interned in different
          * candidate_list_tables. */
         uint64_t digest;
@@ -40,8 +40,9 @@ struct candidate_list_table { /* The interned lists of one thread. A zero-initia
         size_t n_after_sweep; /* Number of lists that remained after unreferenced lists were last freed. */
 };
 
-/* Returns a list with a copy of @entries, truncated to CANDIDATE_LIST_MAX, or NULL if @n is 0. Reuses an equal
- * list from @table if there is one; if @table is NULL, always creates a list. The caller owns one reference. */
+/* Returns a list with a copy of @entries, truncated to CANDIDATE_LIST_MAX, or nullptr if @n is 0. Reuses an
+ * equal list from @table if there is one; if @table is nullptr, always creates a list. The caller owns one
+ * reference. */
 struct candidate_list *candidate_list_get(
         struct candidate_list_table *table, const struct candidate_list_entry *entries, size_t n);
 struct candidate_list *candidate_list_ref(struct candidate_list *l);

@@ -50,7 +50,7 @@ struct ifset *ifset_get(struct ifset_table *t, const char **names, size_t n)
         size_t unique = 0, key_len;
 
         if (n == 0) {
-                return NULL;
+                return nullptr;
         }
         qsort(names, n, sizeof(names[0]), by_text);
         for (size_t i = 0; i < n; i++) {
@@ -106,5 +106,5 @@ size_t ifset_count(const struct ifset *s)
 
 const char *const *ifset_names(const struct ifset *s)
 {
-        return s ? s->names : NULL;
+        return s ? s->names : nullptr;
 }

@@ -274,7 +274,7 @@ static void report_move(struct failover_events *fe, const struct failover_event 
         const char *from = ev->node ? ev->node : "unknown", *cause = failover_move_name(ev->move);
         size_t size = strlen(from) + 1;
         struct failover_pending_move *m =
-                fe->n_pending_moves < PENDING_MOVES_MAX ? xmalloc(sizeof(*m) + size) : NULL;
+                fe->n_pending_moves < PENDING_MOVES_MAX ? xmalloc(sizeof(*m) + size) : nullptr;
         char ip[IP_TEXT_MAX];
 
         series_add(metrics_with(fe->moves, node_label_of(fe, from), fe->node, cause), 1);
@@ -377,7 +377,7 @@ void failover_events_fini(struct failover_events *fe)
         while (fe->n_label_nodes > 0)
                 free(fe->label_nodes[--fe->n_label_nodes]);
         free(fe->failed_ips);
-        fe->failed_ips = NULL;
+        fe->failed_ips = nullptr;
         fe->n_failed = 0;
 }
 

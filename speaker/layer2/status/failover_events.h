@@ -21,7 +21,7 @@ struct failover_events {
         const char *node; /* Name of this node; borrowed. */
         const struct inventory *inventory; /* Borrowed. */
         bool lacks_memberlist; /* May be set after initialization. */
-        /* Borrowed, and may be set after initialization. If NULL, no events are recorded. */
+        /* Borrowed, and may be set after initialization. If nullptr, no events are recorded. */
         struct events *events;
         struct metrics_family *acquired, *lost, *blocked; /* Counters labeled by cause. */
         struct metrics_family *moves, *forwarding_failures; /* Counters labeled by node. */

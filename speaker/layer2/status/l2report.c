@@ -249,7 +249,7 @@ static void update_self(struct l2report *nr, const struct dataplane_node_status 
 static void record_move(struct l2report *nr, const struct failover_event *ev)
 {
         size_t n = MIN(nr->report->n_moves + 1, (size_t)NODEREPORT_MOVES_MAX);
-        CLEANUP(arena_freep) struct arena *a = NULL;
+        CLEANUP(arena_freep) struct arena *a = nullptr;
         const bool may_be_move = ev->type == FAILOVER_EVENT_ACQUIRED || ev->type == FAILOVER_EVENT_MOVED;
         struct nodereport_move *v;
 
@@ -262,7 +262,7 @@ static void record_move(struct l2report *nr, const struct failover_event *ev)
         v[0] = (struct nodereport_move){ .ip = ev->ip,
                 .from = ev->node ? ev->node : "",
                 .cause = failover_move_name(ev->move),
-                .at_s = (int64_t)time(NULL) };
+                .at_s = (int64_t)time(nullptr) };
         for (size_t i = 1; i < n; i++)
                 v[i] = nr->report->moves[i - 1];
         for (size_t i = 0; i < n; i++)
@@ -345,7 +345,7 @@ static void on_kernel_timer(uv_timer_t *t)
         kernel_arp_log_change(&nr->kernel, &current);
         nr->kernel = current;
         update_anomalies(nr);
-        section_changed(nr, SECTION_KERNEL, NULL);
+        section_changed(nr, SECTION_KERNEL, nullptr);
 }
 
 /* ---- lifecycle ---- */

@@ -18,13 +18,14 @@ struct l2report_conf { /* The struct is copied. */
         enum failover_forwarding_mode forwarding; /* --forwarding-check */
         /* Stores up to @max IPv4 addresses of Services that this node does not announce, and returns their
          * number. The reporter checks whether the kernel replies to ARP for these addresses anyway
-         * (kernel_arp.h), and logs a warning if so. NULL disables the check. */
+         * (kernel_arp.h), and logs a warning if so. nullptr disables the check. */
         size_t (*unannounced_ips)(void *ctx, struct ip *ips, size_t max);
         /* --self-test-interval=0: that check covers only kube-ipvs0, because a floating IP is often on another
          * interface of every node on purpose. */
         bool is_selftest_off;
-        bool (*is_address_gone)(const struct ip *ip); /* bind_address_is_gone(); NULL disables that check. */
-        struct metrics *reg; /* May be NULL. */
+        /* bind_address_is_gone(); nullptr disables that check. */
+        bool (*is_address_gone)(const struct ip *ip);
+        struct metrics *reg; /* May be nullptr. */
         void *ctx;
 };
 

@@ -32,7 +32,7 @@ struct ifset *l2view_interfaces_of(struct l2view *v, const struct elect_input *i
                         if (!elect_bit(l2adv->elect.selected_nodes, node))
                                 continue;
                         if (names->n == 0)
-                                return NULL;
+                                return nullptr;
                         all = l2view_scratch_reserve(&v->names, n + names->n, sizeof(*all));
                         memcpy(all + n, names->v, names->n * sizeof(*all));
                         n += names->n;
@@ -45,7 +45,7 @@ struct ifset *l2view_interfaces_of(struct l2view *v, const struct elect_input *i
 static void forget_owner(struct l2view *v, struct l2view_vip *vip)
 {
         ifset_unref(&v->owner_names, vip->owner_name);
-        vip->owner_name = NULL;
+        vip->owner_name = nullptr;
 }
 
 void l2view_set_candidates(struct l2view *v, struct l2view_vip *vip, struct candidate_list *list)
@@ -140,9 +140,9 @@ void l2view_build_candidates(
 {
         const struct cluster_tables *t = cluster_tables(v->cluster);
         const struct elect_node_result *ranks = v->ranks.p;
-        struct ifset *interfaces[CANDIDATE_LIST_MAX] = { NULL };
+        struct ifset *interfaces[CANDIDATE_LIST_MAX] = { nullptr };
         struct candidate_list_entry entries[CANDIDATE_LIST_MAX];
-        struct candidate_list *list = NULL;
+        struct candidate_list *list = nullptr;
         size_t chosen[ELECT_CANDIDATES_MAX];
         size_t n = elect_candidate_list(v->elect, in, v->ranks.p, CANDIDATE_LIST_MAX, chosen);
 

@@ -38,7 +38,7 @@ static void detach(struct l2view *v, struct l2view_claim *c)
                 at = &(*at)->next_in_vip;
         *at = c->next_in_vip;
         l2view_mark_vip(v, c->vip);
-        c->vip = NULL;
+        c->vip = nullptr;
 }
 
 static void lose(struct l2view *v, struct view_claim *claim, enum announce_reason why)
@@ -82,7 +82,7 @@ void l2view_update_claims(struct l2view *v, const struct view_change *change)
 
 void l2view_free_lost_claims(struct l2view *v, struct l2view_service *service)
 {
-        for (struct l2view_lost_claim *lost; (lost = service->lost) != NULL;) {
+        for (struct l2view_lost_claim *lost; (lost = service->lost) != nullptr;) {
                 service->lost = lost->next;
                 ifset_unref(&v->interfaces, lost->claim.reported_interfaces);
                 free(lost);

@@ -53,7 +53,7 @@ void l2view_set_draining(struct l2view *v, const char *node, bool draining)
 {
         struct tree_node *found = tree_find(&v->draining_nodes, node, compare_name);
 
-        if (draining == (found != NULL))
+        if (draining == (found != nullptr))
                 return;
         mark_vips_that_list(v, node);
         if (draining)
@@ -64,7 +64,7 @@ void l2view_set_draining(struct l2view *v, const char *node, bool draining)
 
 bool l2view_is_draining(const struct l2view *v, const char *node)
 {
-        return tree_find(&v->draining_nodes, node, compare_name) != NULL;
+        return tree_find(&v->draining_nodes, node, compare_name) != nullptr;
 }
 
 void l2view_prune_draining(struct l2view *v)
@@ -78,6 +78,6 @@ void l2view_prune_draining(struct l2view *v)
 
 void l2view_free_draining(struct l2view *v)
 {
-        for (struct tree_node *node; (node = tree_pop_any(&v->draining_nodes)) != NULL;)
+        for (struct tree_node *node; (node = tree_pop_any(&v->draining_nodes)) != nullptr;)
                 free(entry_of(node));
 }

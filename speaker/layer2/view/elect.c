@@ -72,7 +72,7 @@ static void store_result(
                 ifset_unref(&v->interfaces, vip->interfaces);
                 vip->interfaces = interfaces;
         } else if (res->chosen == SIZE_MAX) { /* No node was elected, so no speaker publishes the VIP. */
-                l2view_set_candidates(v, vip, NULL);
+                l2view_set_candidates(v, vip, nullptr);
                 vip->published = false;
         }
         vip->chosen = res->chosen;
@@ -85,7 +85,7 @@ static void store_result(
 static const struct service *next_service(void *ctx)
 {
         const struct l2view_claim **at = ctx;
-        const struct service *s = NULL;
+        const struct service *s = nullptr;
 
         for (; *at && !s; *at = (*at)->next_in_vip)
                 s = (*at)->s->o;
@@ -104,13 +104,13 @@ static struct ifset *build_entry(struct l2view *v, struct l2view_vip *vip, const
         const struct elect_result *res)
 {
         if (res->chosen == SIZE_MAX)
-                return NULL;
+                return nullptr;
         if (v->use_candidate_lists) {
                 l2view_build_candidates(v, vip, in, res->n_candidates);
-                return NULL;
+                return nullptr;
         }
         if (res->chosen != cluster_tables(v->cluster)->self_index)
-                return NULL;
+                return nullptr;
         return l2view_interfaces_of(v, in, res->chosen);
 }
 

@@ -31,7 +31,7 @@ static struct desired_local_pods find_local_pods(
         const struct view_service *s, const struct candidate_list *list, bool is_random)
 {
         const size_t n_ready = count_all_ready(s);
-        const size_t n_used = n_ready > 0 ? n_ready : view_count_endpoints(s, NULL);
+        const size_t n_used = n_ready > 0 ? n_ready : view_count_endpoints(s, nullptr);
         const size_t limit = is_random ? n_used / 2 : 0;
         struct desired_local_pods local = { { 0 } };
 

@@ -30,7 +30,7 @@ static const struct link_health_entry *find_by_name(const struct link_health *he
         for (size_t i = 0; i < health->n; i++)
                 if (strcmp(health->links[i].link.name, name) == 0)
                         return &health->links[i];
-        return NULL;
+        return nullptr;
 }
 
 static bool is_failed(const struct link_state_iface *l)
@@ -38,8 +38,8 @@ static bool is_failed(const struct link_state_iface *l)
         return l->arp < LINK_STATE_UNKNOWN || l->ndp < LINK_STATE_UNKNOWN;
 }
 
-/* Appends @l to @to, and copies its subnets to @subnet_buf. @was is the interface's previous entry, or NULL
- * if the interface is new. */
+/* Appends @l to @to, and copies its subnets to @subnet_buf. @was is the interface's previous entry, or
+ * nullptr if the interface is new. */
 static void add_entry(struct link_health *to, const struct link_state_iface *l,
         const struct link_health_entry *was, struct ip_prefix **subnet_buf)
 {

@@ -22,7 +22,7 @@ static void store(struct l2view *v, struct l2view_vip *vip, bool probe_only, str
 
 void l2view_clear_probe_only(struct l2view *v, struct l2view_vip *vip)
 {
-        store(v, vip, false, NULL);
+        store(v, vip, false, nullptr);
 }
 
 /* Lets the claims without endpoints take part as if every node had one. Returns false if there is no such claim. */
@@ -51,5 +51,5 @@ void l2view_update_probe_only(struct l2view *v, struct l2view_vip *vip, const st
         if (is_wanted)
                 elect_run(&res, v->elect, in, v->ranks.p);
         is_chosen = res.chosen != SIZE_MAX && res.chosen == cluster_tables(v->cluster)->self_index;
-        store(v, vip, is_chosen, is_chosen ? l2view_interfaces_of(v, in, res.chosen) : NULL);
+        store(v, vip, is_chosen, is_chosen ? l2view_interfaces_of(v, in, res.chosen) : nullptr);
 }

@@ -27,7 +27,7 @@ static void apply_link_state(
         if (link_state < LINK_STATE_UNKNOWN) {
                 a->now = L2VIEW_FAILED;
                 a->reason = why[link_state];
-                a->winner = c->vip->owner_name ? a->winner : NULL;
+                a->winner = c->vip->owner_name ? a->winner : nullptr;
         } else if (link_state == LINK_STATE_USABLE || c->state == L2VIEW_ANNOUNCED) {
                 a->now = L2VIEW_ANNOUNCED;
         } else { /* The link state is not known yet, so keep the state that was last reported. */
@@ -47,7 +47,7 @@ static void apply_owner(const struct l2view *v, const struct l2view_claim *c, st
         a->n_interfaces = ifset_count(vip->interfaces);
         link_state = link_health_state(&v->link_health, &vip->ip, a->interfaces, a->n_interfaces);
         if (!vip->owner_name)
-                a->winner = l2view_is_active(vip) ? v->node : NULL;
+                a->winner = l2view_is_active(vip) ? v->node : nullptr;
         if (l2view_is_active(vip) || cannot_become_active(v, vip, link_state))
                 apply_link_state(c, link_state, a);
         else
@@ -59,7 +59,7 @@ static const char *winner_of(const struct l2view *v, const struct l2view_vip *vi
         assert(!vip->dirty); /* Otherwise `chosen` may be an index into an older node table. */
         if (vip->owner_name)
                 return ifset_names(vip->owner_name)[0];
-        return vip->chosen != SIZE_MAX ? cluster_tables(v->cluster)->nodes[vip->chosen].name : NULL;
+        return vip->chosen != SIZE_MAX ? cluster_tables(v->cluster)->nodes[vip->chosen].name : nullptr;
 }
 
 static const char *pool_name(const struct cluster_pool *pool)
@@ -116,7 +116,7 @@ static enum announce_reason reason_to_count(enum announce_reason reason, const s
 
 static void record_reported(struct l2view *v, struct l2view_claim *c, const struct l2view_address *a)
 {
-        struct ifset *interfaces = a->now != L2VIEW_NOT_ANNOUNCED ? c->vip->interfaces : NULL;
+        struct ifset *interfaces = a->now != L2VIEW_NOT_ANNOUNCED ? c->vip->interfaces : nullptr;
         const enum announce_reason counted = reason_to_count(a->reason, view_claim_of_slot(v->slots, c));
 
         ifset_ref(interfaces);

@@ -25,7 +25,7 @@ struct l2view_vip *l2view_find_vip(const struct l2view *v, const struct ip *ip)
 {
         size_t at = l2view_vip_position(v, ip);
 
-        return at < v->n_sorted && ip_equal(&v->sorted[at]->ip, ip) ? v->sorted[at] : NULL;
+        return at < v->n_sorted && ip_equal(&v->sorted[at]->ip, ip) ? v->sorted[at] : nullptr;
 }
 
 struct l2view_claim *l2view_find_claim(
@@ -33,10 +33,10 @@ struct l2view_claim *l2view_find_claim(
 {
         const struct view_service *s = view_find_service(v->view, ns, name);
 
-        for (struct view_claim *claim = s ? s->claims : NULL; claim; claim = claim->next)
+        for (struct view_claim *claim = s ? s->claims : nullptr; claim; claim = claim->next)
                 if (ip_equal(&claim->ip, ip))
                         return l2view_claim_of(v, claim);
-        return NULL;
+        return nullptr;
 }
 
 void *l2view_scratch_reserve(struct l2view_scratch *s, size_t n, size_t size)

@@ -46,10 +46,10 @@ struct l2view_vip *l2view_get_vip(struct l2view *v, const struct ip *ip)
 void l2view_clear_vip(struct l2view *v, struct l2view_vip *vip)
 {
         l2view_count_candidates(v, vip, SIZE_MAX);
-        l2view_set_candidates(v, vip, NULL);
+        l2view_set_candidates(v, vip, nullptr);
         l2view_clear_probe_only(v, vip);
         ifset_unref(&v->interfaces, vip->interfaces);
-        vip->interfaces = NULL;
+        vip->interfaces = nullptr;
         vip->chosen = SIZE_MAX;
         if (vip->elected && !v->use_candidate_lists)
                 l2view_mark_changed(v, vip);
@@ -59,7 +59,7 @@ void l2view_clear_vip(struct l2view *v, struct l2view_vip *vip)
 void l2view_clear_owner(struct l2view *v, struct l2view_vip *vip)
 {
         ifset_unref(&v->owner_names, vip->owner_name);
-        vip->owner_name = NULL;
+        vip->owner_name = nullptr;
         vip->owner = L2VIEW_OWNER_PEER;
 }
 

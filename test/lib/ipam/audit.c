@@ -13,7 +13,7 @@ static void audit_alloc(const struct ipam *m, const struct ipam_alloc *alloc)
         ip_format(&alloc->ip, ip);
         MUST_MSG(alloc->owners || alloc->reuse_at_ms > 0, "%s has no users and does not cool", ip);
         MUST_MSG(!alloc->owners || alloc->reuse_at_ms == 0, "%s has users and cools", ip);
-        MUST_MSG(r ? r->pool == alloc->pool : alloc->pool->error != NULL, "%s is held from the wrong pool",
+        MUST_MSG(r ? r->pool == alloc->pool : alloc->pool->error != nullptr, "%s is held from the wrong pool",
                 ip);
         for (const struct ipam_slot *slot = alloc->owners; slot; slot = slot->next) {
                 MUST(slot->alloc == alloc);
@@ -27,7 +27,7 @@ static void audit_alloc(const struct ipam *m, const struct ipam_alloc *alloc)
                         uint32_t port;
 
                         MUST(slot->svc != v->svc);
-                        if (v->next == NULL)
+                        if (v->next == nullptr)
                                 MUST_MSG(!ipam_share_check(alloc, slot->svc, slot->svc->group,
                                                  slot->svc->ports, slot->svc->n_ports, &blocker, &port) ||
                                                 port == REQUEST_PORT_UNREAD,
@@ -40,7 +40,7 @@ static void audit_alloc(const struct ipam *m, const struct ipam_alloc *alloc)
 static void audit_former_order(const struct ipam *m, const struct ipam_pool *p,
         const struct ipam_free_range *range, const struct ip *first, const struct ip *end)
 {
-        const struct ip *previous = NULL;
+        const struct ip *previous = nullptr;
         uint64_t n = 0;
 
         for (struct tree_node *u = ipam_former_search(m, first); u; u = tree_next(u)) {
@@ -60,7 +60,7 @@ static void audit_former_order(const struct ipam *m, const struct ipam_pool *p,
 static void audit_free_ranges(const struct ipam *m, const struct ipam_pool *p, size_t f)
 {
         struct u128 sum = { 0, 0 };
-        const struct ipam_free_range *last = NULL;
+        const struct ipam_free_range *last = nullptr;
 
         TREE_FOREACH (n, &p->free[f]) {
                 const struct ipam_free_range *range = container_of(n, struct ipam_free_range, node);
@@ -119,7 +119,7 @@ static void audit_pool(const struct ipam *m, const struct ipam_pool *p)
 
                 if (alloc->pool != p)
                         continue;
-                assigned[f] += alloc->owners != NULL;
+                assigned[f] += alloc->owners != nullptr;
                 TREE_FOREACH (k, &p->free[f]) {
                         const struct ipam_free_range *range = container_of(k, struct ipam_free_range, node);
 
@@ -134,7 +134,7 @@ static void audit_pool(const struct ipam *m, const struct ipam_pool *p)
                 MUST(assigned[f] == p->n_assigned[f]);
                 audit_free_ranges(m, p, f);
                 if (p->error)
-                        MUST(p->free[f].root == NULL);
+                        MUST(p->free[f].root == nullptr);
                 else
                         MUST(ipam_u128_cmp(used, p->spec->capacity[f]) <= 0);
         }
@@ -147,7 +147,7 @@ static bool audit_svc(const struct ipam_svc *s)
                 MUST(s->slot[0].alloc->ip.family != s->slot[1].alloc->ip.family);
         if (s->waiter)
                 MUST(s->waiter->svc == s);
-        return s->group != NULL;
+        return s->group != nullptr;
 }
 
 void ipam_audit(const struct ipam *m)
@@ -156,7 +156,7 @@ void ipam_audit(const struct ipam *m)
 
         TREE_FOREACH (n, &m->allocs) {
                 audit_alloc(m, container_of(n, struct ipam_alloc, by_ip));
-                n_reuse_delayed += container_of(n, struct ipam_alloc, by_ip)->owners == NULL;
+                n_reuse_delayed += container_of(n, struct ipam_alloc, by_ip)->owners == nullptr;
         }
         MUST(n_reuse_delayed == m->n_reuse_delayed);
         for (size_t i = 0; i < m->n_pools; i++)

@@ -90,7 +90,7 @@ static const char *value_of(const char *arg, const char *name)
 {
         size_t len = strlen(name);
 
-        return strncmp(arg, name, len) == 0 && arg[len] == '=' ? arg + len + 1 : NULL;
+        return strncmp(arg, name, len) == 0 && arg[len] == '=' ? arg + len + 1 : nullptr;
 }
 
 /* Appends "a:b" as 'a':'b'. */
@@ -98,7 +98,7 @@ static void add_pair(struct buf *b, const char *text)
 {
         const char *colon = strchr(text, ':');
 
-        ck_assert_msg(colon != NULL, "no pair: %s", text);
+        ck_assert_msg(colon != nullptr, "no pair: %s", text);
         buf_addf(b, "'%.*s':'%s'", (int)(colon - text), text, colon + 1);
 }
 
@@ -126,7 +126,7 @@ static void parse_pool_args(
                         arg = "10.0.0.0/99";
                 if (strchr(arg, '=')) {
                         if ((v = value_of(arg, "age"))) {
-                                *age = strtoll(v, NULL, 10);
+                                *age = strtoll(v, nullptr, 10);
                         } else if ((v = value_of(arg, "reserve"))) {
                                 buf_addf(meta, "'annotations':{'metallb.io/reserved-addresses':'%s'}", v);
                         } else if ((v = value_of(arg, "prio"))) {
@@ -166,7 +166,8 @@ static struct object *pool_from(const char *name, const char *text)
         if (allocation.len > 0 || strstr(text, " pin"))
                 buf_addf(&spec, ",'serviceAllocation':{%s}", allocation.len ? buf_str(&allocation) + 1 : "");
         return object_make(pool_decode,
-                &(struct object_text){ "metallb-system", name, age, buf_str(&meta), buf_str(&spec), NULL });
+                &(struct object_text){
+                        "metallb-system", name, age, buf_str(&meta), buf_str(&spec), nullptr });
 }
 
 static void cmd_pool(struct ipam_fixture *w, const char *name, const char *args)
@@ -228,7 +229,7 @@ static void cmd_subnets(struct ipam_fixture *w, char *args)
         w->n_subnets = 0;
         while ((arg = strsep(&args, " "))) {
                 ck_assert_uint_lt(w->n_subnets, ARRAY_LEN(w->subnets));
-                ck_assert_int_eq(ip_prefix_parse(&w->subnets[w->n_subnets++], arg, NULL), 0);
+                ck_assert_int_eq(ip_prefix_parse(&w->subnets[w->n_subnets++], arg, nullptr), 0);
         }
         ipam_set_subnets(w->m, w->subnets, w->n_subnets);
 }
@@ -255,7 +256,7 @@ static void cmd_ns(struct ipam_fixture *w, const char *name, char *args)
         else
                 w->n_namespaces++;
         w->namespaces[i] = object_make(
-                metadata_decode, &(struct object_text){ NULL, name, 0, buf_str(&meta), NULL, NULL });
+                metadata_decode, &(struct object_text){ nullptr, name, 0, buf_str(&meta), nullptr, nullptr });
         set_namespaces(w);
 }
 
@@ -264,7 +265,7 @@ const struct kv_list *ipam_fixture_ns_labels(const struct ipam_fixture *w, const
         for (size_t i = 0; i < w->n_namespaces; i++)
                 if (strcmp(w->namespaces[i]->name, ns) == 0)
                         return &w->namespaces[i]->labels;
-        return NULL;
+        return nullptr;
 }
 
 /* ---- Services ---- */
@@ -332,7 +333,7 @@ static void parse_svc_arg(struct svc_text *t, const char *arg)
                 buf_adds(&t->labels, t->labels.len ? "," : "");
                 add_pair(&t->labels, v);
         } else if ((v = value_of(arg, "age"))) {
-                t->age = strtoll(v, NULL, 10);
+                t->age = strtoll(v, nullptr, 10);
         } else {
                 ck_abort_msg("unknown word %s", arg);
         }
@@ -397,7 +398,7 @@ struct ipam_fixture_svc *ipam_fixture_find_svc(struct ipam_fixture *w, const cha
         for (size_t i = 0; i < w->n_svcs; i++)
                 if (strcmp(w->svcs[i].key, key) == 0)
                         return &w->svcs[i];
-        return NULL;
+        return nullptr;
 }
 
 const struct service *ipam_fixture_service(struct ipam_fixture_svc *s)
@@ -444,7 +445,7 @@ static void cmd_nosvc(struct ipam_fixture *w, const char *key)
 {
         struct ipam_fixture_svc *s = ipam_fixture_find_svc(w, key);
 
-        ck_assert_msg(s != NULL, "no Service %s", key);
+        ck_assert_msg(s != nullptr, "no Service %s", key);
         svc_fini(s);
         *s = w->svcs[--w->n_svcs];
         memset(&w->svcs[w->n_svcs], 0, sizeof(*s));
@@ -498,13 +499,13 @@ bool ipam_fixture_exec(struct ipam_fixture *w, const char *line)
         } else if (strcmp(verb, "nosvc") == 0) {
                 cmd_nosvc(w, key);
         } else if (strcmp(verb, "tick") == 0) {
-                ipam_tick(w->m, w->now_ms += strtoull(name, NULL, 10));
+                ipam_tick(w->m, w->now_ms += strtoull(name, nullptr, 10));
         } else if (strcmp(verb, "record") == 0) {
                 cmd_record(ipam_fixture_find_svc(w, key), args);
         } else if (strcmp(verb, "several-nodes") == 0) {
                 ipam_set_several_nodes(w->m, true);
         } else if (strcmp(verb, "restores") == 0) {
-                w->ipam_conf.orphan_grace_ms = strtoull(name, NULL, 10);
+                w->ipam_conf.orphan_grace_ms = strtoull(name, nullptr, 10);
                 w->show_records = true;
                 ipam_fixture_restart(w);
         } else if (strcmp(verb, "shown") == 0) {
@@ -516,10 +517,10 @@ bool ipam_fixture_exec(struct ipam_fixture *w, const char *line)
                         ipam_mark_namespace(w->m, name);
                 ipam_fixture_confirm_owners(w);
         } else if (strcmp(verb, "reuse-delay") == 0) {
-                w->ipam_conf.reuse_delay_ms = strtoull(name, NULL, 10);
+                w->ipam_conf.reuse_delay_ms = strtoull(name, nullptr, 10);
                 ipam_fixture_restart(w);
         } else if (strcmp(verb, "orphans") == 0) {
-                w->ipam_conf.orphan_grace_ms = strtoull(name, NULL, 10);
+                w->ipam_conf.orphan_grace_ms = strtoull(name, nullptr, 10);
                 ipam_fixture_restart(w);
         } else {
                 return false;

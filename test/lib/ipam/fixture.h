@@ -45,14 +45,14 @@ struct ipam_fixture_svc {
         char *annotations; /* JSON members of the annotations object: "", or ending with a comma. */
         int64_t created_s;
         /* The fields that the controller writes. */
-        char *ingress; /* JSON list, or NULL. */
-        char *pool; /* Value of the pool annotation, or NULL. */
-        char *record; /* Value of REQUEST_RECORD_ANNOTATION, or NULL. */
-        char *condition; /* JSON list with PLAN_CONDITION, or NULL. */
-        char *former_ips; /* Message of the condition FORMER_IPS_TYPE, or NULL. */
-        char *reclaim; /* Message of the condition RECLAIM_REQUEST_TYPE, or NULL. */
+        char *ingress; /* JSON list, or nullptr. */
+        char *pool; /* Value of the pool annotation, or nullptr. */
+        char *record; /* Value of REQUEST_RECORD_ANNOTATION, or nullptr. */
+        char *condition; /* JSON list with PLAN_CONDITION, or nullptr. */
+        char *former_ips; /* Message of the condition FORMER_IPS_TYPE, or nullptr. */
+        char *reclaim; /* Message of the condition RECLAIM_REQUEST_TYPE, or nullptr. */
         int64_t reclaim_s; /* Its lastTransitionTime. */
-        struct object *o; /* The decoded object; NULL if it must be decoded again. */
+        struct object *o; /* The decoded object; nullptr if it must be decoded again. */
 };
 
 struct ipam_fixture {
@@ -86,10 +86,10 @@ bool ipam_fixture_exec(struct ipam_fixture *w, const char *line);
 int ipam_fixture_set_pools(struct ipam_fixture *w);
 /* Renames a pool in a single update of the allocator. */
 void ipam_fixture_rename_pool(struct ipam_fixture *w, const char *name, const char *new_name);
-/* Returns NULL if there is no such Service. */
+/* Returns nullptr if there is no such Service. */
 struct ipam_fixture_svc *ipam_fixture_find_svc(struct ipam_fixture *w, const char *key);
 const struct service *ipam_fixture_service(struct ipam_fixture_svc *s);
-/* Returns NULL if the namespace is unknown. */
+/* Returns nullptr if the namespace is unknown. */
 const struct kv_list *ipam_fixture_ns_labels(const struct ipam_fixture *w, const char *ns);
 /* Replaces the allocator with a new one that knows only the pools and nodes. */
 void ipam_fixture_restart(struct ipam_fixture *w);
@@ -107,5 +107,5 @@ void ipam_fixture_confirm_owners(struct ipam_fixture *w);
 /* Calls plan_claim_all() with all Services, shuffled by @seed. */
 void ipam_fixture_claim_all(struct ipam_fixture *w, uint64_t seed);
 /* Simulates another client writing the status. @ingress is the JSON of the ingress list with ' in place of ",
- * or NULL for no list. */
+ * or nullptr for no list. */
 void ipam_fixture_set_status(struct ipam_fixture *w, const char *key, const char *ingress);

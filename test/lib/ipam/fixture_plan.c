@@ -37,7 +37,7 @@ static void store_ingress(struct ipam_fixture_svc *s, const struct plan *p)
 static void drop_old_pool(struct ipam_fixture_svc *s)
 {
         char *at = strstr(s->annotations, "'" PLAN_OLD_POOL_ANNOTATION "'"),
-             *end = at ? strchr(at, ',') : NULL;
+             *end = at ? strchr(at, ',') : nullptr;
 
         if (end)
                 memmove(at, end + 1, strlen(end));
@@ -51,22 +51,22 @@ static void store(struct ipam_fixture_svc *s, const struct plan *p)
                 store_ingress(s, p);
         if (p->pool_differs) {
                 free(s->pool);
-                s->pool = p->pool ? strdup(p->pool) : NULL;
+                s->pool = p->pool ? strdup(p->pool) : nullptr;
                 drop_old_pool(s);
         }
         if (p->record_differs) {
                 free(s->record);
-                s->record = p->record ? strdup(p->record) : NULL;
+                s->record = p->record ? strdup(p->record) : nullptr;
         }
         if (p->former_ips_differ) {
                 free(s->former_ips);
-                s->former_ips = p->former_ips ? strdup(p->former_ips) : NULL;
+                s->former_ips = p->former_ips ? strdup(p->former_ips) : nullptr;
         }
         if (p->ends_reclaim)
                 free(TAKE(s->reclaim));
         if (p->condition_differs) {
                 free(s->condition);
-                s->condition = NULL;
+                s->condition = nullptr;
         }
         if (p->condition_differs && p->condition) {
                 buf_addf(&b, "[{'type':'%s','status':'%s','reason':'%s','message':", PLAN_CONDITION,
@@ -161,7 +161,7 @@ void ipam_fixture_plan(struct ipam_fixture *w, const char *key)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(1024);
         struct ipam_fixture_svc *s = ipam_fixture_find_svc(w, key);
-        const struct service *o = s ? ipam_fixture_service(s) : NULL;
+        const struct service *o = s ? ipam_fixture_service(s) : nullptr;
         struct plan p;
 
         if (o)
@@ -213,8 +213,8 @@ void ipam_fixture_set_status(struct ipam_fixture *w, const char *key, const char
 {
         struct ipam_fixture_svc *s = ipam_fixture_find_svc(w, key);
 
-        ck_assert_msg(s != NULL, "no Service %s", key);
+        ck_assert_msg(s != nullptr, "no Service %s", key);
         free(s->ingress);
-        s->ingress = ingress ? strdup(ingress) : NULL;
+        s->ingress = ingress ? strdup(ingress) : nullptr;
         s->o = object_free(s->o);
 }

@@ -14,7 +14,7 @@ void forgetful_init(struct forgetful *ret, struct ipam_fixture *w, const char *k
         struct ipam_fixture_svc *s = ipam_fixture_find_svc(w, key);
 
         *ret = (struct forgetful){
-                .w = w, .key = key, .service = s ? object_ref(&ipam_fixture_service(s)->meta) : NULL
+                .w = w, .key = key, .service = s ? object_ref(&ipam_fixture_service(s)->meta) : nullptr
         };
         (void)ipam_get_assignment(w->m, key, &ret->before);
 }
@@ -48,7 +48,7 @@ static bool is_restored_or_pending(const struct request *q, uint8_t family)
         for (size_t i = 0; i < l.n && !recorded; i++)
                 if (l.v[i].ip.family == family)
                         return l.v[i].cause == FORMER_CONFIGURATION;
-        return recorded != NULL;
+        return recorded != nullptr;
 }
 
 static struct request without_memory(struct request q)
@@ -74,7 +74,7 @@ static bool copy_service(
         if (o->is_load_balancer && o->lb_class)
                 ipam_set_foreign_ips(twin, s->key, q.current, q.n_current);
         (void)ipam_get_assignment(w->m, s->key, &owned);
-        (void)ipam_claim(twin, &q, owned.ips, owned.n, 0, NULL);
+        (void)ipam_claim(twin, &q, owned.ips, owned.n, 0, nullptr);
         for (size_t i = 0; i < owned.n; i++)
                 if (!ipam_is_assigned(twin, s->key, &owned.ips[i]) &&
                         model_pool_of(model, model_ip_number(ip_format(&owned.ips[i], text))) != MODEL_NONE)
@@ -114,7 +114,7 @@ static struct forgetful_choice read_choice(const struct ipam *m, const char *key
                 const int pool = model_pool_of(model, c.ips[v6]);
 
                 c.ranks[v6] = pool == MODEL_NONE ? MODEL_NONE : model_rank(model, pool, v6);
-                c.n_shared += ipam_other_owner(m, &owned.ips[i], key) != NULL;
+                c.n_shared += ipam_other_owner(m, &owned.ips[i], key) != nullptr;
         }
         return c;
 }
@@ -139,8 +139,8 @@ static bool ended_grace_period(const struct ipam *twin, const char *key, const s
 
 enum forgetful_result forgetful_compare(const struct forgetful *x, const struct model *model)
 {
-        CLEANUP(arena_freep) struct arena *a = NULL;
-        CLEANUP(ipam_freep) struct ipam *twin = NULL;
+        CLEANUP(arena_freep) struct arena *a = nullptr;
+        CLEANUP(ipam_freep) struct ipam *twin = nullptr;
         struct forgetful_choice with, without;
         struct ipam_assignment after;
         struct request q;
@@ -157,11 +157,11 @@ enum forgetful_result forgetful_compare(const struct forgetful *x, const struct 
                 else if (q.n_ips > 0 || is_restored_or_pending(&q, after.ips[i].family))
                         return FORGETFUL_NO_DIFFERENCE;
         }
-        twin = n_kept < after.n ? new_twin(x, model) : NULL;
+        twin = n_kept < after.n ? new_twin(x, model) : nullptr;
         q = without_memory(q);
-        if (!twin || ipam_claim(twin, &q, kept, n_kept, 0, NULL) != n_kept)
+        if (!twin || ipam_claim(twin, &q, kept, n_kept, 0, nullptr) != n_kept)
                 return FORGETFUL_NO_DIFFERENCE;
-        (void)ipam_allocate(twin, &q, 0, NULL);
+        (void)ipam_allocate(twin, &q, 0, nullptr);
         if (ended_grace_period(twin, x->key, kept, n_kept, model))
                 return FORGETFUL_NO_DIFFERENCE;
         with = read_choice(x->w->m, x->key, kept, n_kept, model);

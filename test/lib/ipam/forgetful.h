@@ -10,7 +10,7 @@
 struct forgetful {
         struct ipam_fixture *w;
         const char *key;
-        struct object *service; /* As it was before the plan; NULL if it does not exist. */
+        struct object *service; /* As it was before the plan; nullptr if it does not exist. */
         struct ipam_assignment before;
 };
 

@@ -99,8 +99,8 @@ bool model_may_keep(const struct model *m, const struct model_svc *s, int ip, bo
 bool model_can_have(const struct model *m, const struct model_svc *s, int ip, bool on_request);
 /* True if the Service has everything that it requests. */
 bool model_satisfied(const struct model *m, const struct model_svc *s);
-/* Returns NULL if nothing that the Service still lacks is available. Otherwise returns a description of what
- * it could have been given. */
+/* Returns nullptr if nothing that the Service still lacks is available. Otherwise returns a description of
+ * what it could have been given. */
 const char *model_missed_allocation(const struct model *m, const struct model_svc *s);
 /* True if both Services request addresses that they could get if both released their current ones. */
 bool model_could_swap(struct model *m, struct model_svc *a, struct model_svc *b);

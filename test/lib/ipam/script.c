@@ -19,7 +19,7 @@ static void read_request(struct request *q, struct arena *a, struct ipam_fixture
         struct ipam_fixture_svc *s = ipam_fixture_find_svc(w, key);
         const struct service *o;
 
-        ck_assert_msg(s != NULL, "no Service %s", key);
+        ck_assert_msg(s != nullptr, "no Service %s", key);
         o = ipam_fixture_service(s);
         request_init(q, a, o, ipam_fixture_ns_labels(w, o->meta.ns));
         ck_assert_msg(q->error == REQUEST_OK, "%s", q->error_message);
@@ -186,7 +186,7 @@ void script_run_step(struct ipam_fixture *w, const char *line)
         else if (strcmp(verb, "show") == 0)
                 ipam_fixture_show_assigned(w, key);
         else if (strcmp(verb, "hold") == 0)
-                ck_assert_int_eq(allocate(w, key, NULL, NULL), 0);
+                ck_assert_int_eq(allocate(w, key, nullptr, nullptr), 0);
         else if (strcmp(verb, "free") == 0)
                 ck_assert(ipam_release(w->m, key, w->now_ms));
         else if (strcmp(verb, "runnable") == 0)
@@ -207,7 +207,7 @@ void script_run_step(struct ipam_fixture *w, const char *line)
                 ipam_fixture_restart(w);
                 memset(seen, 0, sizeof(seen)); /* The new allocator has its own version numbers. */
         } else if (strcmp(verb, "hold-not") == 0)
-                ck_assert_int_eq(allocate(w, key, NULL, NULL), ERR_FULL);
+                ck_assert_int_eq(allocate(w, key, nullptr, nullptr), ERR_FULL);
         else if (strcmp(verb, "quit") == 0)
                 ipam_stop_waiting(w->m, key);
         else if (strcmp(verb, "set") == 0)
@@ -215,7 +215,7 @@ void script_run_step(struct ipam_fixture *w, const char *line)
         else if (strcmp(verb, "rename") == 0)
                 ipam_fixture_rename_pool(w, name, args);
         else if (strcmp(verb, "delay") == 0)
-                do_delay(w, strtoull(name, NULL, 10));
+                do_delay(w, strtoull(name, nullptr, 10));
         else
                 ck_assert_msg(ipam_fixture_exec(w, line), "unknown line: %s", line);
         ipam_audit(w->m);

@@ -66,7 +66,7 @@ static inline UNUSED void on_done(void *ctx, const struct kube_response *res)
         struct request_result *s = ctx;
 
         ck_assert(!s->inside_send);
-        s->req = NULL;
+        s->req = nullptr;
         s->n_done++;
         s->code = res->code;
         s->status = res->status;
@@ -111,7 +111,7 @@ static inline UNUSED void client_fixture_open_conf(struct client_fixture *w, fak
         w->status = 200;
         w->headers = w->body = "";
         conf.server = strdup(fake_http_url(w->f));
-        r = kube_new(&w->k, &w->loop, &conf, limits, NULL, &e);
+        r = kube_new(&w->k, &w->loop, &conf, limits, nullptr, &e);
         ck_assert_msg(r == 0, "%d %s", r, e.text);
         free(conf.server);
 }
@@ -119,7 +119,7 @@ static inline UNUSED void client_fixture_open_conf(struct client_fixture *w, fak
 static inline UNUSED void client_fixture_open(
         struct client_fixture *w, fake_handler handler, const struct kube_limits *limits)
 {
-        client_fixture_open_conf(w, handler, limits, &(struct kube_conf){ .server = NULL });
+        client_fixture_open_conf(w, handler, limits, &(struct kube_conf){ .server = nullptr });
 }
 
 static inline UNUSED void client_fixture_close(struct client_fixture *w)

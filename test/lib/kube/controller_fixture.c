@@ -81,7 +81,7 @@ static void on_manager_closed(void *ctx)
 {
         struct controller_fixture *s = ctx;
 
-        s->r = NULL;
+        s->r = nullptr;
         events_close(s->events, on_events_closed, s);
 }
 
@@ -95,7 +95,7 @@ void controller_fixture_fini(struct controller_fixture *s)
 
 static void on_restart_closed(void *ctx)
 {
-        ((struct controller_fixture *)ctx)->r = NULL;
+        ((struct controller_fixture *)ctx)->r = nullptr;
 }
 
 static bool is_stopped(void *ctx)
@@ -178,7 +178,7 @@ bool controller_fixture_is_idle(void *ctx)
 {
         struct controller_fixture *s = ctx;
 
-        return s->r && manager_is_ready(s->r, NULL) && manager_pending_count(s->r) == 0;
+        return s->r && manager_is_ready(s->r, nullptr) && manager_pending_count(s->r) == 0;
 }
 
 void controller_fixture_wait_idle(struct controller_fixture *s)

@@ -18,10 +18,10 @@ struct controller_fixture {
         uint64_t reuse_delay_ms; /* Set this before controller_fixture_start(). */
         bool skip_conflicts; /* Likewise. */
         bool speakers_disabled, bgp_disabled; /* Likewise. */
-        const char *lb_class; /* Likewise; NULL for none. */
+        const char *lb_class; /* Likewise; nullptr for none. */
         bool closed;
         int fault, faults_left;
-        /* Select the requests that fail; NULL matches any request. */
+        /* Select the requests that fail; nullptr matches any request. */
         const char *method, *resource, *contains;
         /* For wait conditions: the expected number of Services with an IP, and the number that had an IP from
          * the start. */

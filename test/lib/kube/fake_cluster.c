@@ -93,7 +93,7 @@ static struct entry *find(
                         strcmp(json_str_at(e->json, "metadata.namespace", ""), ns) == 0)
                         return e;
         }
-        return NULL;
+        return nullptr;
 }
 
 static void set_str(cJSON *obj, const char *key, const char *text)
@@ -142,11 +142,11 @@ static cJSON *store(struct fake_cluster *f, const char *resource, cJSON *json)
         char text[32];
 
         ck_assert_ptr_nonnull(meta);
-        if (!json_str_at(json, "metadata.uid", NULL)) {
+        if (!json_str_at(json, "metadata.uid", nullptr)) {
                 (void)snprintf(text, sizeof(text), "uid-%u", ++f->n_uids);
                 set_str(meta, "uid", e ? json_str_at(e->json, "metadata.uid", text) : text);
         }
-        if (!json_str_at(json, "metadata.creationTimestamp", NULL)) {
+        if (!json_str_at(json, "metadata.creationTimestamp", nullptr)) {
                 json_time_format(1700000000 + f->n_uids, text);
                 set_str(meta, "creationTimestamp", text);
         }
@@ -156,7 +156,7 @@ static cJSON *store(struct fake_cluster *f, const char *resource, cJSON *json)
                 f->objects = grow(f->objects, f->n_objects, sizeof(*f->objects));
                 e = &f->objects[f->n_objects++];
                 put_text(e->resource, sizeof(e->resource), resource);
-                e->json = NULL;
+                e->json = nullptr;
         }
         cJSON_Delete(e->json);
         e->json = json;
@@ -167,7 +167,7 @@ void fake_cluster_put(struct fake_cluster *f, const char *resource, const char *
 {
         cJSON *json = cJSON_Parse(text); /* An API server accepts deeper nesting than json_parse(). */
 
-        ck_assert_msg(json != NULL, "bad JSON: %s", text);
+        ck_assert_msg(json != nullptr, "bad JSON: %s", text);
         (void)store(f, resource, json);
 }
 
@@ -187,7 +187,7 @@ const cJSON *fake_cluster_get(
 {
         const struct entry *e = find(f, resource, ns, name);
 
-        return e ? e->json : NULL;
+        return e ? e->json : nullptr;
 }
 
 size_t fake_cluster_count(const struct fake_cluster *f, const char *resource)
@@ -264,7 +264,7 @@ static void list(struct fake_cluster *f, struct fake_conn *c, int fault, const s
         buf_addf(&out, "{\"kind\":\"List\",\"metadata\":{\"resourceVersion\":\"%u\"},\"items\":[", f->rv);
         for (size_t i = 0; i < f->n_objects; i++) {
                 const struct entry *e = &f->objects[i];
-                CLEANUP(freep) char *text = NULL;
+                CLEANUP(freep) char *text = nullptr;
 
                 if (strcmp(e->resource, q->resource) != 0 ||
                         (q->ns[0] != '\0' &&
@@ -288,7 +288,7 @@ static void list(struct fake_cluster *f, struct fake_conn *c, int fault, const s
 static void watch(struct fake_cluster *f, struct fake_conn *c, const struct fake_cluster_request *q)
 {
         const char *rv = strstr(q->target, "resourceVersion=");
-        unsigned since = rv ? (unsigned)strtoul(rv + strlen("resourceVersion="), NULL, 10) : 0;
+        unsigned since = rv ? (unsigned)strtoul(rv + strlen("resourceVersion="), nullptr, 10) : 0;
         struct watch *w;
 
         if (f->n_events > 0 && since + 1 < f->events[0].rv && f->events[0].rv > 1 && since < f->rv) {
@@ -326,8 +326,8 @@ static void write_object(struct fake_cluster *f, struct fake_conn *c, int fault,
         const struct fake_cluster_request *q, const struct fake_request *http)
 {
         struct entry *e = find(f, q->resource, q->ns, q->name);
-        bool strategic = strstr(http->headers, "strategic-merge-patch") != NULL;
-        CLEANUP(json_deletep) cJSON *body = NULL;
+        bool strategic = strstr(http->headers, "strategic-merge-patch") != nullptr;
+        CLEANUP(json_deletep) cJSON *body = nullptr;
         cJSON *next;
         const char *rv;
 
@@ -339,7 +339,7 @@ static void write_object(struct fake_cluster *f, struct fake_conn *c, int fault,
                 respond_status(f, c, fault, 400);
                 return;
         }
-        rv = json_str_at(body, "metadata.resourceVersion", NULL);
+        rv = json_str_at(body, "metadata.resourceVersion", nullptr);
         if (rv && strcmp(rv, json_str_at(e->json, "metadata.resourceVersion", "")) != 0) {
                 respond_status(f, c, fault, 409);
                 return;
@@ -365,7 +365,7 @@ static void write_object(struct fake_cluster *f, struct fake_conn *c, int fault,
 static void create(struct fake_cluster *f, struct fake_conn *c, int fault,
         const struct fake_cluster_request *q, const struct fake_request *http)
 {
-        cJSON *body = NULL;
+        cJSON *body = nullptr;
 
         if (json_parse(&body, http->body, http->body_len) < 0) {
                 respond_status(f, c, fault, 400);
@@ -383,7 +383,7 @@ static void create(struct fake_cluster *f, struct fake_conn *c, int fault,
  * of the path, and the fields of @q point into that copy. */
 static bool parse_path(struct fake_cluster_request *q, char *parts)
 {
-        char *seg[SEG_MAX] = { NULL }, *p = parts;
+        char *seg[SEG_MAX] = { nullptr }, *p = parts;
         size_t n = 0, at;
 
         parts[strcspn(parts, "?")] = '\0';
@@ -454,7 +454,7 @@ static void apply_request(struct fake_cluster *f, struct fake_conn *c, int fault
                 watch(f, c, q);
         } else if (q->name[0] == '\0') {
                 list(f, c, fault, q);
-        } else if ((o = fake_cluster_get(f, q->resource, q->ns, q->name)) != NULL) {
+        } else if ((o = fake_cluster_get(f, q->resource, q->ns, q->name)) != nullptr) {
                 respond_object(f, c, fault, 200, o);
         } else {
                 respond_status(f, c, fault, 404);

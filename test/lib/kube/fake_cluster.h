@@ -41,7 +41,7 @@ struct fake_cluster *fake_cluster_new(uv_loop_t *loop);
 void fake_cluster_close(struct fake_cluster *f);
 const char *fake_cluster_url(const struct fake_cluster *f);
 
-/* Sets a callback that chooses the fault for each request before the request is applied. NULL disables
+/* Sets a callback that chooses the fault for each request before the request is applied. nullptr disables
  * faults. */
 void fake_cluster_set_fault(
         struct fake_cluster *f, int (*fault)(void *ctx, const struct fake_cluster_request *req), void *ctx);
@@ -56,7 +56,7 @@ void fake_cluster_release(struct fake_cluster *f);
  * watchers. Generates uid, resourceVersion and creationTimestamp. Invalid JSON aborts the test. */
 void fake_cluster_put(struct fake_cluster *f, const char *resource, const char *json);
 void fake_cluster_delete(struct fake_cluster *f, const char *resource, const char *ns, const char *name);
-/* Returns the stored object, or NULL if there is none. The object is borrowed until the next change. */
+/* Returns the stored object, or nullptr if there is none. The object is borrowed until the next change. */
 const cJSON *fake_cluster_get(
         const struct fake_cluster *f, const char *resource, const char *ns, const char *name);
 size_t fake_cluster_count(const struct fake_cluster *f, const char *resource);
@@ -64,5 +64,5 @@ size_t fake_cluster_count(const struct fake_cluster *f, const char *resource);
 void fake_cluster_close_watches(struct fake_cluster *f, bool compact);
 
 /* Counts the requests received, whether or not they were applied. @what is "resource" or
- * "resource/subresource", such as "services/status". NULL for @method or @what matches everything. */
+ * "resource/subresource", such as "services/status". nullptr for @method or @what matches everything. */
 unsigned fake_cluster_requests(const struct fake_cluster *f, const char *method, const char *what);

@@ -166,13 +166,13 @@ static size_t body_length(const char *headers)
 {
         const char *at = strcasestr(headers, "\r\ncontent-length:");
 
-        return at ? strtoul(at + 17, NULL, 10) : 0;
+        return at ? strtoul(at + 17, nullptr, 10) : 0;
 }
 
 /* Handles the first request in the input buffer. Returns false if no complete request has arrived yet. */
 static bool take_request(struct fake_conn *c)
 {
-        char *end = c->in.p ? strstr(c->in.p, "\r\n\r\n") : NULL, *method, *target, *body, *rest;
+        char *end = c->in.p ? strstr(c->in.p, "\r\n\r\n") : nullptr, *method, *target, *body, *rest;
         struct fake_request req;
         size_t used, len;
 
@@ -378,7 +378,7 @@ static bool never(void *ctx UNUSED)
 
 void fake_run_for(uv_loop_t *loop, unsigned ms)
 {
-        (void)run_until(loop, never, NULL, uv_hrtime() / 1000000 + ms);
+        (void)run_until(loop, never, nullptr, uv_hrtime() / 1000000 + ms);
 }
 
 void fake_finish_loop(uv_loop_t *loop)

@@ -124,13 +124,13 @@ static bool label_matches(const cJSON *labels, const char *rule)
         }
         if (sscanf(rule, "%255[^!= ] in (%255[^)])", key, value) == 2) {
                 have = cJSON_GetObjectItemCaseSensitive(labels, key);
-                for (char *p = value, *save = NULL; (p = strtok_r(p, ",", &save)) != NULL; p = NULL)
+                for (char *p = value, *save = nullptr; (p = strtok_r(p, ",", &save)) != nullptr; p = nullptr)
                         if (have && strcmp(have->valuestring, p) == 0)
                                 return true;
                 return false;
         }
         if (!strpbrk(rule, "!= "))
-                return cJSON_GetObjectItemCaseSensitive(labels, rule) != NULL;
+                return cJSON_GetObjectItemCaseSensitive(labels, rule) != nullptr;
         abort();
 }
 
@@ -346,7 +346,7 @@ static void serve_watch(struct fake_kube *k, struct fake_conn *c, const struct t
         *w = (struct watch){ .conn = c,
                 .collection = strdup(t->path),
                 .query = strdup(t->query),
-                .rv = strtoul(rv, NULL, 10) };
+                .rv = strtoul(rv, nullptr, 10) };
         fake_begin(c, 200, "");
         send_watch_events(k, w);
 }
@@ -371,7 +371,7 @@ static void serve_post(struct fake_kube *k, struct fake_conn *c, const struct ta
                 (void)snprintf(name, sizeof(name), "%.*s", (int)strcspn(ns, "/"), ns);
                 set_text(metadata_of(o), "namespace", name);
         }
-        if (*find(k, t->path, NULL, text_at(o, "metadata", "name"))) {
+        if (*find(k, t->path, nullptr, text_at(o, "metadata", "name"))) {
                 cJSON_Delete(o);
                 reply_status(c, 409);
                 return;
@@ -396,7 +396,7 @@ static struct item **find_named(struct fake_kube *k, const char *path, bool *ret
                 abort();
         *slash = '\0';
         decode_url(slash + 1);
-        return find(k, copy, NULL, slash + 1);
+        return find(k, copy, nullptr, slash + 1);
 }
 
 static void serve_patch(struct fake_kube *k, struct fake_conn *c, const struct target *t, const char *body)
@@ -457,7 +457,7 @@ static void note_write(struct fake_kube *k, const char *method, const struct tar
         resource = p ? strchr(p + strlen("/namespaces/"), '/') : strrchr(t->path, '/');
         resource = resource ? resource + 1 : t->path;
         name = strchr(resource, '/');
-        sub = name ? strchr(name + 1, '/') : NULL;
+        sub = name ? strchr(name + 1, '/') : nullptr;
         buf_addf(&k->writes, "%s %.*s%s; ", method, (int)strcspn(resource, "/"), resource, sub ? sub : "");
 }
 
@@ -565,7 +565,7 @@ const cJSON *fake_kube_at(const struct fake_kube *k, const char *collection, siz
         for (const struct item *it = k->items; it; it = it->next)
                 if (strcmp(it->collection, collection) == 0 && i-- == 0)
                         return it->json;
-        return NULL;
+        return nullptr;
 }
 
 const cJSON *fake_kube_get(const struct fake_kube *k, const char *collection, const char *name)
@@ -574,7 +574,7 @@ const cJSON *fake_kube_get(const struct fake_kube *k, const char *collection, co
                 if (strcmp(it->collection, collection) == 0 &&
                         strcmp(text_at(it->json, "metadata", "name"), name) == 0)
                         return it->json;
-        return NULL;
+        return nullptr;
 }
 
 size_t fake_kube_count(const struct fake_kube *k, const char *collection)
@@ -644,7 +644,7 @@ void fake_kube_open_authorized_watch(struct kube *client)
                 .on_data = ignore_data,
                 .on_done = ignore_response };
 
-        if (kube_send(client, NULL, &call) < 0)
+        if (kube_send(client, nullptr, &call) < 0)
                 abort();
 }
 

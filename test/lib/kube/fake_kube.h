@@ -27,7 +27,7 @@ const char *fake_kube_url(const struct fake_kube *k);
 void fake_kube_put(struct fake_kube *k, const char *collection, const char *json);
 void fake_kube_remove(struct fake_kube *k, const char *collection, const char *ns, const char *name);
 size_t fake_kube_count(const struct fake_kube *k, const char *collection);
-/* Return an object by its position in creation order, or by name. Both return NULL if there is no such
+/* Return an object by its position in creation order, or by name. Both return nullptr if there is no such
  * object. */
 const cJSON *fake_kube_at(const struct fake_kube *k, const char *collection, size_t i);
 const cJSON *fake_kube_get(const struct fake_kube *k, const char *collection, const char *name);
@@ -51,5 +51,5 @@ void fake_kube_open_authorized_watch(struct kube *client);
 void fake_kube_fail(
         struct fake_kube *k, const char *method, const char *substring, int status, unsigned times);
 /* Removes @fields from the status of every object stored from now on, like a CRD whose schema lacks those
- * fields. @fields is NULL-terminated and borrowed. */
+ * fields. @fields is null-terminated and borrowed. */
 void fake_kube_prune(struct fake_kube *k, const char *const *fields);

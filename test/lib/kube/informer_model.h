@@ -64,7 +64,7 @@ struct model {
                 unsigned sent; /* Number of log entries that this watch has received. */
         } watches[CONNS];
         unsigned n_watches;
-        /* Name of an object that cannot be decoded, in lists and watches; NULL if none. */
+        /* Name of an object that cannot be decoded, in lists and watches; nullptr if none. */
         const char *broken_name;
         size_t padding; /* Number of bytes added to the object named @broken_name. */
         /* Put the padding first, so that the size limit is reached before the object's name. */
@@ -164,7 +164,7 @@ static inline UNUSED unsigned number_after(const char *target, const char *key)
 {
         const char *at = strstr(target, key);
 
-        return at ? (unsigned)strtoul(at + strlen(key), NULL, 10) : 0;
+        return at ? (unsigned)strtoul(at + strlen(key), nullptr, 10) : 0;
 }
 
 static inline UNUSED void fail_request(struct fake_conn *c, enum fault fault)
@@ -204,7 +204,7 @@ static inline UNUSED void serve_list(
 {
         unsigned limit = number_after(target, "limit="), at = number_after(target, "continue="), n = 0;
         const char *dot = strstr(target, "continue=");
-        unsigned rv = dot ? (unsigned)strtoul(strchr(dot, '.') + 1, NULL, 10) : list_version(m, target);
+        unsigned rv = dot ? (unsigned)strtoul(strchr(dot, '.') + 1, nullptr, 10) : list_version(m, target);
         struct buf items = BUF_INIT, b = BUF_INIT;
         const char *sep = "";
 
@@ -303,7 +303,7 @@ static inline UNUSED void serve_watch(
 static inline UNUSED void on_request(void *ctx, struct fake_conn *c, const struct fake_request *req)
 {
         struct model *m = ctx;
-        bool is_watch = strstr(req->target, "watch=1") != NULL;
+        bool is_watch = strstr(req->target, "watch=1") != nullptr;
         enum fault fault = NO_FAULT;
 
         if (strcmp(req->target, "/livez") == 0) {
@@ -354,7 +354,7 @@ static inline UNUSED void on_change(void *ctx, const struct object *old, const s
 {
         struct model *m = ctx;
         const struct object *o = now ? now : old;
-        int name = (int)strtol(o->name + 1, NULL, 10);
+        int name = (int)strtol(o->name + 1, nullptr, 10);
 
         ck_assert(!m->closing);
         ck_assert_str_eq(o->ns, "ns");
@@ -367,14 +367,15 @@ static inline UNUSED void on_change(void *ctx, const struct object *old, const s
         if (now) {
                 ck_assert_str_ne(now->resource_version, m->reported_rv[name]);
                 ck_assert(!old ||
-                        strtoul(now->resource_version, NULL, 10) > strtoul(old->resource_version, NULL, 10));
+                        strtoul(now->resource_version, nullptr, 10) >
+                                strtoul(old->resource_version, nullptr, 10));
                 ck_assert_ptr_eq(informer_get(m->inf, "ns", o->name), now);
         } else {
                 bool deleted_since = false;
 
                 for (unsigned i = 0; i < m->n_log; i++)
                         deleted_since |= m->log[i].name == name && m->log[i].deleted &&
-                                m->log[i].rv > strtoul(old->resource_version, NULL, 10);
+                                m->log[i].rv > strtoul(old->resource_version, nullptr, 10);
                 ck_assert_msg(deleted_since, "a delete of n%d was invented", name);
                 ck_assert_ptr_null(informer_get(m->inf, "ns", o->name));
         }
@@ -441,7 +442,7 @@ static inline UNUSED int decode(struct object **ret, const cJSON *json)
 static inline UNUSED void open_client(struct model *m)
 {
         const struct kube_limits limits = { .silence_ms = 2000 };
-        struct kube_conf conf = { .server = NULL };
+        struct kube_conf conf = { .server = nullptr };
 
         decode_model = m;
         m->rv = 100;
@@ -450,7 +451,7 @@ static inline UNUSED void open_client(struct model *m)
         ck_assert_int_eq(uv_loop_init(&m->loop), 0);
         m->f = fake_http_new(&m->loop, on_request, m);
         conf.server = strdup(fake_http_url(m->f));
-        ck_assert_int_eq(kube_new(&m->k, &m->loop, &conf, &limits, NULL, NULL), 0);
+        ck_assert_int_eq(kube_new(&m->k, &m->loop, &conf, &limits, nullptr, nullptr), 0);
         free(conf.server);
 }
 
@@ -491,7 +492,7 @@ static inline UNUSED void finish(struct model *m)
         kube_close(m->k, on_closed, &m->n_kube_closed);
         fake_http_close(m->f);
         fake_finish_loop(&m->loop);
-        ck_assert_uint_eq(m->n_closed, m->inf != NULL);
+        ck_assert_uint_eq(m->n_closed, m->inf != nullptr);
         ck_assert_uint_eq(m->n_kube_closed, 1);
         buf_fini(&m->targets);
 }

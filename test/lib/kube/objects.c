@@ -14,14 +14,14 @@
 
 struct object *object_from(object_decode_fn decode, const char *fmt, ...)
 {
-        CLEANUP(freep) char *text = NULL;
-        CLEANUP(json_deletep) cJSON *json = NULL;
-        struct object *o = NULL;
+        CLEANUP(freep) char *text = nullptr;
+        CLEANUP(json_deletep) cJSON *json = nullptr;
+        struct object *o = nullptr;
         va_list ap;
         int n;
 
         va_start(ap, fmt);
-        n = vsnprintf(NULL, 0, fmt, ap);
+        n = vsnprintf(nullptr, 0, fmt, ap);
         va_end(ap);
         ck_assert_int_ge(n, 0);
         text = malloc((size_t)n + 1);
@@ -66,7 +66,7 @@ static int on_service(void *ctx, const char *bytes, size_t len UNUSED, bool trun
 
 struct object *object_make_listed_service(const struct object_text *t)
 {
-        struct object *o = NULL;
+        struct object *o = nullptr;
         CLEANUP(stream_freep) struct stream *s = stream_new(STREAM_LIST, 2 << 20, on_service, &o);
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
 

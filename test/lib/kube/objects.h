@@ -7,7 +7,7 @@
 
 struct object *object_from(object_decode_fn decode, const char *fmt, ...) PRINTF_LIKE(2, 3);
 
-/* The parts of an object; optional parts may be NULL. object_make() assembles them as { metadata: {
+/* The parts of an object; optional parts may be nullptr. object_make() assembles them as { metadata: {
  * namespace, name, creationTimestamp, @meta }, spec: { @spec }, status: { @status } }. */
 struct object_text {
         const char *ns, *name;

@@ -237,7 +237,7 @@ bool reference_has_invalid_adv(const struct reference_objects *objects, const cJ
 /* No BFDProfile exists, and a holdTime stands for one that is too short. */
 bool reference_is_valid_peer(const struct reference_objects *objects, const cJSON *peer)
 {
-        const char *secret = json_str_at(peer, "spec.passwordSecret.name", NULL);
+        const char *secret = json_str_at(peer, "spec.passwordSecret.name", nullptr);
         const bool has_password = !secret || reference_find(objects, REFERENCE_SECRETS, secret);
 
         return has_password && !field(peer, "bfdProfile") && !field(peer, "holdTime") &&
@@ -308,7 +308,7 @@ static const cJSON *pool_of_ip(const struct reference_objects *objects, const st
                 if (reference_pool_has(pool, ip))
                         return pool;
         }
-        return NULL;
+        return nullptr;
 }
 
 /* An EndpointSlice has the name of its Service. */

@@ -41,7 +41,7 @@ bool reference_replies_to_arp(
 
 /* ---- single rules, with which tests describe a situation ---- */
 
-/* True if the configuration of @node is valid. If @node is NULL, every object counts as selecting it. */
+/* True if the configuration of @node is valid. If @node is nullptr, every object counts as selecting it. */
 bool reference_is_valid(const struct reference_objects *objects, const cJSON *node);
 /* Ignores conflicts. */
 bool reference_is_valid_adv(const struct reference_objects *objects, const cJSON *adv);

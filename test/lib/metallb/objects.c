@@ -18,10 +18,10 @@ const cJSON *reference_find(
                 if (strcmp(reference_name(o), name) == 0)
                         return o;
         }
-        return NULL;
+        return nullptr;
 }
 
-/* Finds a free slot if @object is NULL. */
+/* Finds a free slot if @object is nullptr. */
 static size_t slot_of(const struct reference_store *s, enum reference_kind kind, const cJSON *object)
 {
         size_t slot = 0;
@@ -83,11 +83,11 @@ struct reference_change reference_store_delete(
 {
         const size_t slot = slot_of(s, kind, reference_find(&s->now, kind, name));
 
-        s->now.v[kind][slot] = NULL;
+        s->now.v[kind][slot] = nullptr;
         return (struct reference_change){ kind, slot };
 }
 
-/* RFC 7386. Takes @target over, which may be NULL. */
+/* RFC 7386. Takes @target over, which may be nullptr. */
 static cJSON *merge_patch(cJSON *target, const cJSON *patch)
 {
         const cJSON *member;
@@ -116,7 +116,7 @@ struct reference_change reference_store_request(struct reference_store *s, const
                 "/endpointslices" };
         const char *method = json_str_at(request, "method", ""), *path = json_str_at(request, "path", "");
         enum reference_kind kind = 0;
-        cJSON *old = NULL;
+        cJSON *old = nullptr;
         char name[32] = "";
 
         while (kind < REFERENCE_N_KINDS - 1 && !strstr(path, collections[kind]))
@@ -133,5 +133,5 @@ struct reference_change reference_store_request(struct reference_store *s, const
 void reference_store_fini(struct reference_store *s)
 {
         cJSON_Delete(s->versions);
-        *s = (struct reference_store){ .versions = NULL };
+        *s = (struct reference_store){ .versions = nullptr };
 }

@@ -18,7 +18,7 @@ enum reference_kind {
         REFERENCE_N_KINDS,
 };
 
-/* An object never changes, so a copy of this struct is a snapshot. Free slots are NULL. */
+/* An object never changes, so a copy of this struct is a snapshot. Free slots are nullptr. */
 struct reference_objects {
         const cJSON *v[REFERENCE_N_KINDS][REFERENCE_OBJECTS_MAX];
 };
@@ -26,7 +26,7 @@ struct reference_objects {
 #define REFERENCE_FOREACH(o, objects, kind) \
         for (const cJSON *const *o##_at = (objects)->v[kind], *o; \
                 o##_at < (objects)->v[kind] + REFERENCE_OBJECTS_MAX; o##_at++) \
-                if ((o = *o##_at) != NULL)
+                if ((o = *o##_at) != nullptr)
 
 struct reference_store { /* Initialize to zero. */
         struct reference_objects now;
@@ -49,6 +49,6 @@ struct reference_change reference_store_request(struct reference_store *s, const
 void reference_store_fini(struct reference_store *s);
 
 const char *reference_name(const cJSON *object);
-/* May be NULL. */
+/* May be nullptr. */
 const cJSON *reference_find(
         const struct reference_objects *objects, enum reference_kind kind, const char *name);

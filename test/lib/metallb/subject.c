@@ -33,7 +33,7 @@ void subject_update(struct subject *s, const struct reference_objects *now, stru
                 service_decode, endpointslice_decode };
         const cJSON *json = now->v[change.kind][change.slot];
         CLEANUP(object_freep) struct object *old = s->objects[change.kind][change.slot];
-        struct object *o = NULL;
+        struct object *o = nullptr;
 
         if (json && decoders[change.kind](&o, json) < 0)
                 ck_abort_msg("cannot decode %s", reference_name(json));
@@ -118,7 +118,7 @@ static int find_secret(void *ctx, const struct bgppeer *peer, const struct bgppe
         const struct subject *s = ctx;
         const struct object *secret = s->objects[REFERENCE_SECRETS][0];
 
-        *ret = NULL;
+        *ret = nullptr;
         if (!inventory_selects_own_node(view_inventory(s->view), &peer->node_selectors))
                 return 0;
         *ret = bgppeer_secret_of(secret);

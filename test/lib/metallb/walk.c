@@ -15,7 +15,7 @@
 
 #define MATCH(field, key, value) "'" field "Selectors':[{'matchLabels':{'" key "':'" value "'}}],"
 #define BAD_SELECTOR(field) "'" field "Selectors':[{'matchExpressions':[{'key':'zone','operator':'In'}]}],"
-#define PICK(w, ...)        pick(w, (const char *const[]){ __VA_ARGS__, NULL })
+#define PICK(w, ...)        pick(w, (const char *const[]){ __VA_ARGS__, nullptr })
 
 struct draft { /* The members of an object's parts, each followed by a comma. */
         struct buf metadata, spec, rest;
@@ -236,7 +236,7 @@ void walk_step(struct walk *w)
         const unsigned i = draw(w, kinds[kind].n), action = draw(w, 6);
         const bool is_mistake = kind <= REFERENCE_PEERS && draw(w, kind == REFERENCE_ADVS ? 3 : 6) == 0;
         const struct names names = names_of(w, kind, i);
-        const bool exists = reference_find(&w->store.now, kind, names.current) != NULL;
+        const bool exists = reference_find(&w->store.now, kind, names.current) != nullptr;
         const bool deletes = exists && action == 0 && kinds[kind].is_deleted;
         const bool renames = exists && action == 1 && kinds[kind].is_renamed;
         const bool adds_twin = exists && action == 2 && kind == REFERENCE_PEERS;

@@ -38,7 +38,7 @@ struct bgp_thread {
 };
 
 struct bgp_thread_peer {
-        void *ctx; /* NULL unless the peer exists. */
+        void *ctx; /* nullptr unless the peer exists. */
         struct bgp_settings settings;
         bool is_complete;
         bool is_marked; /* A test sets this to recognize the session later. */
@@ -99,7 +99,7 @@ void bgp_thread_update_peer(struct bgp_thread_peer *peer, const struct bgp_setti
 
 void bgp_thread_remove_peer(struct bgp_thread_peer *peer)
 {
-        peer->ctx = NULL;
+        peer->ctx = nullptr;
 }
 
 void bgp_thread_set_route(
@@ -146,7 +146,7 @@ static inline UNUSED PRINTF_LIKE(2, 3) void put(const char *collection, const ch
         va_start(ap, fmt);
         (void)vsnprintf(json, sizeof(json), fmt, ap);
         va_end(ap);
-        for (char *p = json; (p = strchr(p, '\'')) != NULL;)
+        for (char *p = json; (p = strchr(p, '\'')) != nullptr;)
                 *p = '"';
         fake_kube_put(f.api, collection, json);
 }
@@ -264,7 +264,7 @@ static inline UNUSED void start_with(
 
 static inline UNUSED void start(void)
 {
-        start_with(BGP_MODE_NATIVE, true, NULL);
+        start_with(BGP_MODE_NATIVE, true, nullptr);
 }
 
 static inline UNUSED void setup(void)
@@ -273,7 +273,7 @@ static inline UNUSED void setup(void)
         ck_assert_int_eq(log_set_level("none"), 0);
         ck_assert_int_eq(uv_loop_init(&f.loop), 0);
         f.api = fake_kube_new(&f.loop);
-        f.kube = connect_kube(&f.loop, fake_kube_url(f.api), NULL, f.reg);
+        f.kube = connect_kube(&f.loop, fake_kube_url(f.api), nullptr, f.reg);
         put("/api/v1/nodes", "{'metadata':{'name':'n1'}}");
         put("/api/v1/namespaces/lb/pods", "{'metadata':{'namespace':'lb','name':'speaker','uid':'u'}}");
         put_config(METALLB "ipaddresspools", "pool", "'addresses':['192.0.2.0/24','2001:db8::/64']");
@@ -281,8 +281,8 @@ static inline UNUSED void setup(void)
 
 static inline UNUSED void teardown(void)
 {
-        control_close(f.control, NULL, NULL);
-        kube_close(f.kube, NULL, NULL);
+        control_close(f.control, nullptr, nullptr);
+        kube_close(f.kube, nullptr, nullptr);
         fake_kube_close(f.api);
         fake_finish_loop(&f.loop);
         ck_assert(!f.thread.is_running);

@@ -93,7 +93,7 @@ struct ip_prefix bgp_test_prefix(const char *text)
 {
         struct ip_prefix prefix;
 
-        ck_assert_int_eq(ip_prefix_parse(&prefix, text, NULL), 0);
+        ck_assert_int_eq(ip_prefix_parse(&prefix, text, nullptr), 0);
         return prefix;
 }
 

@@ -91,7 +91,7 @@ void dataplane_fixture_start_inline(struct dataplane_fixture *b)
 
         memset(b, 0, sizeof(*b));
         ck_assert_int_eq(uv_loop_init(&b->loop), 0);
-        ck_assert_int_eq(dataplane_loop_new(&b->inline_loop, &b->loop, &conf, NULL, NULL), 0);
+        ck_assert_int_eq(dataplane_loop_new(&b->inline_loop, &b->loop, &conf, nullptr, nullptr), 0);
         while (b->n_link_events == 0)
                 (void)uv_run(&b->loop, UV_RUN_ONCE);
 }
@@ -107,8 +107,8 @@ int dataplane_fixture_start_answering(struct dataplane_fixture *b, const char *v
 {
         int b0 = lan_new_with_link();
 
-        dataplane_fixture_start(b, NULL);
-        DATAPLANE_FIXTURE_PUBLISH(b, NULL, vip);
+        dataplane_fixture_start(b, nullptr);
+        DATAPLANE_FIXTURE_PUBLISH(b, nullptr, vip);
         (void)dataplane_fixture_until_answered(b, b0, vip);
         return b0;
 }
@@ -197,7 +197,7 @@ void dataplane_fixture_until(struct dataplane_fixture *b,
 
 static size_t build_solicitation(uint8_t *out, const struct ip *vip, const char *sender)
 {
-        struct ndp_msg m = { .type = NDP_SOLICIT, .has_lladdr = sender != NULL };
+        struct ndp_msg m = { .type = NDP_SOLICIT, .has_lladdr = sender != nullptr };
         struct ip group = ndp_solicited_node_group(vip);
 
         memcpy(m.eth_dst, (const uint8_t[]){ 0x33, 0x33, 0xff, vip->b[13], vip->b[14], vip->b[15] }, 6);
@@ -245,7 +245,7 @@ void dataplane_fixture_request_unicast(
 }
 
 /* Classifies a received frame: 1 for a reply to the client about @vip, 2 for an announcement of @vip, and 0
- * otherwise. If @requester is not NULL, only replies to that IP address count. */
+ * otherwise. If @requester is not nullptr, only replies to that IP address count. */
 static unsigned classify_frame(const uint8_t *frame, size_t len, const struct ip *vip,
         const struct ip *requester, uint8_t mac[static 6])
 {
@@ -279,7 +279,7 @@ bool dataplane_fixture_answered(int fd, const char *vip, uint8_t mac[static 6])
         size_t len;
 
         while ((len = lan_receive(fd, frame)) > 0)
-                if (classify_frame(frame, len, &ip, NULL, mac) == 1)
+                if (classify_frame(frame, len, &ip, nullptr, mac) == 1)
                         return true;
         return false;
 }
@@ -336,7 +336,7 @@ void dataplane_fixture_until_announced(
         for (uint64_t end = now_ms() + DATAPLANE_FIXTURE_TIMEOUT_MS; now_ms() < end;
                 dataplane_fixture_step(b))
                 while ((len = lan_receive(fd, frame)) > 0)
-                        if (classify_frame(frame, len, &ip, NULL, mac) == 2 &&
+                        if (classify_frame(frame, len, &ip, nullptr, mac) == 2 &&
                                 ((unsigned)mac[4] << 8 | mac[5]) == mac_suffix)
                                 return;
         ck_abort_msg("%s is not announced from %04x", vip, mac_suffix);
@@ -350,7 +350,7 @@ double dataplane_fixture_metric(struct dataplane_fixture *b, const char *series)
         metrics_print(b->reg, &page);
         for (at = buf_str(&page); (at = strstr(at, series)); at++)
                 if (at[-1] == '\n' && at[strlen(series)] == ' ')
-                        return strtod(at + strlen(series), NULL);
+                        return strtod(at + strlen(series), nullptr);
         return -1;
 }
 

@@ -29,7 +29,7 @@ struct dataplane_fixture {
 
 extern const uint8_t dataplane_fixture_client_mac[6]; /* The source MAC address of the simulated client. */
 
-/* Starts the dataplane thread. @conf may be NULL. The fixture fills in the callback and the metrics
+/* Starts the dataplane thread. @conf may be nullptr. The fixture fills in the callback and the metrics
  * registry. */
 void dataplane_fixture_start(struct dataplane_fixture *b, const struct dataplane_conf *conf);
 /* Starts the dataplane as the only member of a memberlist cluster, so that any host that claims a VIP is
@@ -44,8 +44,8 @@ int dataplane_fixture_start_answering(struct dataplane_fixture *b, const char *v
 /* Closes the dataplane, runs the loop to completion, and checks that no handle is left. */
 void dataplane_fixture_stop(struct dataplane_fixture *b);
 
-/* Publishes a full desired set. @texts is a NULL-terminated list of addresses. @interface restricts all of
- * them to one interface; NULL allows all interfaces. An entry "ADDRESS@NAME" restricts that address to
+/* Publishes a full desired set. @texts is a null-terminated list of addresses. @interface restricts all of
+ * them to one interface; nullptr allows all interfaces. An entry "ADDRESS@NAME" restricts that address to
  * interface NAME. */
 void dataplane_fixture_publish(struct dataplane_fixture *b, const char *interface, const char *const *texts);
 /* Builds such a set without publishing it, for use with dataplane_loop_set_desired(). */
@@ -54,7 +54,7 @@ struct desired *dataplane_fixture_desired(const char *interface, const char *con
 void dataplane_fixture_publish_probe_first(
         struct dataplane_fixture *b, const char *interface, const char *const *texts);
 #define DATAPLANE_FIXTURE_PUBLISH(b, interface, ...) \
-        dataplane_fixture_publish((b), (interface), (const char *const[]){ __VA_ARGS__, NULL })
+        dataplane_fixture_publish((b), (interface), (const char *const[]){ __VA_ARGS__, nullptr })
 
 /* Runs one iteration of the control loop, then sleeps briefly. */
 void dataplane_fixture_step(struct dataplane_fixture *b);
@@ -65,7 +65,7 @@ void dataplane_fixture_until(struct dataplane_fixture *b,
 bool dataplane_fixture_has_conflict(struct dataplane_fixture *b, const void *arg);
 
 /* Sends a broadcast ARP request or a multicast neighbor solicitation for @vip from IP address @sender. If
- * @sender is NULL, sends a probe with source 0.0.0.0 or ::. */
+ * @sender is nullptr, sends a probe with source 0.0.0.0 or ::. */
 void dataplane_fixture_request(int fd, const char *vip, const char *sender);
 /* Like dataplane_fixture_request(), but unicast to @mac. */
 void dataplane_fixture_request_unicast(

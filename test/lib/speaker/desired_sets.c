@@ -24,7 +24,7 @@ struct desired *desired_sets_diff(const struct desired *old, const struct desire
         for (size_t i = 0; i < old->n; i++) {
                 if (desired_find(now, &old->vips[i].ip))
                         continue;
-                desired_add(d, &old->vips[i].ip, NULL, 0);
+                desired_add(d, &old->vips[i].ip, nullptr, 0);
                 d->vips[d->n - 1].removed = true;
         }
         for (size_t i = 0; i < now->n; i++)

@@ -7,6 +7,6 @@
 /* Returns the partial set that turns @old into @now. */
 struct desired *desired_sets_diff(const struct desired *old, const struct desired *now);
 /* Applies @d to *current as the dataplane thread does, and takes ownership of @d. Also updates @failover,
- * unless that is NULL. */
+ * unless that is nullptr. */
 void desired_sets_apply(
         struct desired **current, struct desired *d, struct failover *failover, uint64_t now_ms);

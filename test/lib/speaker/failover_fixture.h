@@ -26,7 +26,7 @@ struct failover_fixture_mute_vip { /* The state of one VIP on a legacy node. */
 
 struct failover_fixture_node {
         struct failover_fixture *w;
-        struct failover *failover; /* NULL if the node's speaker is not running. */
+        struct failover *failover; /* nullptr if the node's speaker is not running. */
         struct desired *set;
         char *candidates; /* The node's view of the API. */
         unsigned listed; /* With `follow_members`: one bit for each node that the candidate lists may have. */
@@ -115,7 +115,7 @@ struct failover_fixture {
         /* The candidates of each VIP, such as "10.0.0.1=n0,n1 10.0.0.2=n1+5,n0". "+5" is a score. */
         const char *candidates;
         uint64_t legacy_delay_ms; /* Time that legacy nodes take to act on a change. */
-        const char *foreign_ip; /* An IP address that a foreign host answers for; NULL if none. */
+        const char *foreign_ip; /* An IP address that a foreign host answers for; nullptr if none. */
         enum failover_fixture_foreign foreign;
         int foreign_lan, gateway_lan; /* The gateway is a witness for the nodes on its LAN. */
         bool start_without_set; /* Nodes that start receive no desired set. */
@@ -133,7 +133,7 @@ struct failover_fixture {
         uint16_t endpoints_digest;
         /* From this time, the foreign host is known to be a Node; 0 if it is none. */
         uint64_t foreign_node_ms;
-        /* Sees each packet when it is sent, and returns false to drop it. May be NULL. */
+        /* Sees each packet when it is sent, and returns false to drop it. May be nullptr. */
         bool (*tap)(const struct failover_fixture_packet *p);
         struct failover_fixture_packet *queue;
         size_t n_queue, cap_queue;
@@ -177,7 +177,7 @@ void failover_fixture_set_candidates(struct failover_fixture *w, size_t i, const
 /* Gives new candidate lists to all running speakers, and to those that start later. */
 void failover_fixture_set_all(struct failover_fixture *w, const char *candidates);
 void failover_fixture_set_link(struct failover_fixture *w, size_t i, bool up);
-/* Tells node @to the memberlist status of node @about. Takes ownership of @meta, which may be NULL. */
+/* Tells node @to the memberlist status of node @about. Takes ownership of @meta, which may be nullptr. */
 void failover_fixture_tell(struct failover_fixture *w, size_t to, size_t about,
         enum failover_peer_status status, struct node_meta *meta);
 /* Passes a claim for the first VIP to node @i. */

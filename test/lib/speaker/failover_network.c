@@ -43,7 +43,7 @@ bool failover_network_gossips(const struct failover_fixture *w, size_t a, size_t
 
 bool failover_network_is_up(const struct failover_fixture *w, int host, int lan)
 {
-        const struct failover_fixture_node *n = host < FOREIGN ? &w->nodes[host] : NULL;
+        const struct failover_fixture_node *n = host < FOREIGN ? &w->nodes[host] : nullptr;
 
         if (!n)
                 return lan == (host == FOREIGN ? w->foreign_lan : w->gateway_lan);
@@ -75,7 +75,7 @@ static uint64_t latency_ms(const struct failover_fixture *w, int a, int b)
 
 void failover_fixture_inject(struct failover_fixture *w, const struct failover_fixture_packet *p)
 {
-        uint8_t *bytes = p->n > 0 ? malloc(p->n) : NULL;
+        uint8_t *bytes = p->n > 0 ? malloc(p->n) : nullptr;
 
         if (w->n_queue == w->cap_queue) {
                 w->cap_queue = w->cap_queue ? w->cap_queue * 2 : 256;
@@ -83,7 +83,7 @@ void failover_fixture_inject(struct failover_fixture *w, const struct failover_f
         }
         assert(bytes || p->n == 0);
         w->queue[w->n_queue] = *p;
-        w->queue[w->n_queue++].bytes = bytes ? memcpy(bytes, p->bytes, p->n) : NULL;
+        w->queue[w->n_queue++].bytes = bytes ? memcpy(bytes, p->bytes, p->n) : nullptr;
 }
 
 /* Sends @p, which arrives after @trips times the latency. @mac is the MAC address in the packet. */
@@ -319,7 +319,7 @@ static void on_read_pod(void *ctx, const char *node)
                 &(struct failover_fixture_packet){ .type = FAILOVER_FIXTURE_POD,
                         .at_ms = n->w->now_ms + API_MS,
                         .to = index_of(n),
-                        .from = (int)strtol(node + 1, NULL, 10) });
+                        .from = (int)strtol(node + 1, nullptr, 10) });
 }
 
 static const char *on_find_node(void *ctx, size_t vip UNUSED, const uint8_t mac[static 6])
@@ -327,7 +327,7 @@ static const char *on_find_node(void *ctx, size_t vip UNUSED, const uint8_t mac[
         const struct failover_fixture *w = ((const struct failover_fixture_node *)ctx)->w;
         const bool is_known = w->foreign_node_ms != 0 && w->now_ms >= w->foreign_node_ms;
 
-        return is_known && memcmp(mac, mac_of(w, FOREIGN), 6) == 0 ? "n99" : NULL;
+        return is_known && memcmp(mac, mac_of(w, FOREIGN), 6) == 0 ? "n99" : nullptr;
 }
 
 int failover_fixture_request(struct failover_fixture *w, size_t i, bool on_vips_lan)
@@ -361,7 +361,7 @@ void failover_network_connect(struct failover_conf *conf)
 
 static int candidate_at(const struct desired_vip *v, size_t k)
 {
-        return (int)strtol(v->candidates->entries[k].node + 1, NULL, 10);
+        return (int)strtol(v->candidates->entries[k].node + 1, nullptr, 10);
 }
 
 static void run_legacy(struct failover_fixture_node *n, size_t vip)
@@ -404,7 +404,7 @@ void failover_network_run_mute(struct failover_fixture *w, size_t i)
 
 static void deliver_arp(struct failover_fixture_node *n, const struct failover_fixture_packet *p)
 {
-        const struct desired_vip *v = n->set && !n->no_carrier ? desired_find(n->set, &p->ip) : NULL;
+        const struct desired_vip *v = n->set && !n->no_carrier ? desired_find(n->set, &p->ip) : nullptr;
         size_t vip = v ? (size_t)(v - n->set->vips) : 0;
         struct failover_fixture *w = n->w;
         const uint8_t *mac;

@@ -39,7 +39,7 @@ static void on_event(void *ctx, const struct swim_event *ev)
         unsigned n = 0;
 
         m->n_events[ev->type]++;
-        m->n_resyncs += ev->member == NULL;
+        m->n_resyncs += ev->member == nullptr;
         for (size_t i = 0; i < ARRAY_LEN(m->n_events); i++)
                 n += m->n_events[i];
         if (ev->member)
@@ -76,7 +76,7 @@ int loopback_members_try_open(struct loopback_members *r, unsigned i)
         if (!m->reg)
                 m->reg = metrics_new();
         c.reg = m->reg;
-        return memberlist_new(&m->g, &r->loop, &c, NULL);
+        return memberlist_new(&m->g, &r->loop, &c, nullptr);
 }
 
 void loopback_members_open(struct loopback_members *r, unsigned i)
@@ -93,7 +93,7 @@ void loopback_members_close(struct loopback_members *r, unsigned i)
 {
         if (r->m[i].g)
                 memberlist_close(r->m[i].g, on_closed, &r->m[i]);
-        r->m[i].g = NULL;
+        r->m[i].g = nullptr;
 }
 
 void loopback_members_peers(struct loopback_members *r, unsigned i, unsigned first, unsigned n)
@@ -142,7 +142,7 @@ void loopback_members_fini(struct loopback_members *r)
 {
         for (unsigned i = 0; i < LOOPBACK_MEMBERS_MAX; i++)
                 loopback_members_close(r, i);
-        loopback_members_until(r, run_once, NULL, "the end");
+        loopback_members_until(r, run_once, nullptr, "the end");
         while (uv_run(&r->loop, UV_RUN_ONCE))
                 ;
         ck_assert_int_eq(uv_loop_close(&r->loop), 0);
@@ -188,7 +188,7 @@ double loopback_members_metric(struct loopback_members *r, unsigned i, const cha
         for (const char *p = buf_str(&page); p; p = strchr(p, '\n')) {
                 p += *p == '\n';
                 if (strncmp(p, series, n) == 0 && p[n] == ' ')
-                        return strtod(p + n, NULL);
+                        return strtod(p + n, nullptr);
         }
         return -1;
 }

@@ -11,7 +11,7 @@
 #define LOOPBACK_MEMBERS_PORT 7946
 
 struct loopback_members_node {
-        struct memberlist *g; /* NULL if the member is closed or was never opened. */
+        struct memberlist *g; /* nullptr if the member is closed or was never opened. */
         struct loopback_members *cluster;
         char name[16];
         struct swim_addr at;

@@ -68,7 +68,7 @@ void router_link_setup(void)
 
 void router_link_teardown(void)
 {
-        uv_close((uv_handle_t *)&stop_timer, NULL);
+        uv_close((uv_handle_t *)&stop_timer, nullptr);
         (void)uv_run(&router_link_loop, UV_RUN_DEFAULT);
         ck_assert_int_eq(uv_loop_close(&router_link_loop), 0);
         ck_assert_int_eq(count_sockets(), sockets_before);

@@ -144,12 +144,12 @@ struct swim_fixture *swim_fixture_new(const struct tuning *t, size_t max_members
 struct swim_fixture *swim_fixture_free(struct swim_fixture *b)
 {
         if (!b)
-                return NULL;
+                return nullptr;
         swim_free(b->s);
         for (size_t i = 0; i < SWIM_FIXTURE_RECORD_MAX; i++)
                 buf_fini(&b->bytes[i]);
         free(b);
-        return NULL;
+        return nullptr;
 }
 
 void swim_fixture_clear(struct swim_fixture *b)
@@ -260,7 +260,7 @@ const struct swim_fixture_msg *swim_fixture_find_sent(
                         i-- == 0)
                         return m;
         }
-        return NULL;
+        return nullptr;
 }
 
 size_t swim_fixture_n_sent(
@@ -279,7 +279,7 @@ const struct swim_fixture_event *swim_fixture_find_event(
         for (size_t k = 0; k < b->n_events; k++)
                 if (b->events[k].type == type && (!name || strcmp(b->events[k].name, name) == 0) && i-- == 0)
                         return &b->events[k];
-        return NULL;
+        return nullptr;
 }
 
 size_t swim_fixture_n_events(const struct swim_fixture *b, enum swim_event_type type, const char *name)

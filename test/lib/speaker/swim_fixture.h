@@ -41,8 +41,8 @@ struct swim_fixture {
         size_t n_datagrams, n_msgs, n_events, n_push_pulls, n_streams, n_bytes;
 };
 
-/* Creates the fixture with its clock at 1000 ms, without joining any member. If @t is NULL, the LAN profile
- * is used. */
+/* Creates the fixture with its clock at 1000 ms, without joining any member. If @t is nullptr, the LAN
+ * profile is used. */
 struct swim_fixture *swim_fixture_new(const struct tuning *t, size_t max_members);
 struct swim_fixture *swim_fixture_free(struct swim_fixture *b);
 DEFINE_CLEANUP(struct swim_fixture, swim_fixture_free);
@@ -67,8 +67,8 @@ void swim_fixture_add_members(struct swim_fixture *b, unsigned n);
 struct memberlist_bytes swim_fixture_bytes(const char *text);
 struct memberlist_msg swim_fixture_alive_msg(unsigned k, uint32_t incarnation);
 
-/* Returns the i-th sent message of @type that is about @node (NULL for any) and addressed to member @to (-1
- * for any). Returns NULL if there is no such message. */
+/* Returns the i-th sent message of @type that is about @node (nullptr for any) and addressed to member @to
+ * (-1 for any). Returns nullptr if there is no such message. */
 const struct swim_fixture_msg *swim_fixture_find_sent(
         const struct swim_fixture *b, size_t i, enum memberlist_msg_type type, const char *node, int to);
 size_t swim_fixture_n_sent(
@@ -76,5 +76,5 @@ size_t swim_fixture_n_sent(
 size_t swim_fixture_n_events(const struct swim_fixture *b, enum swim_event_type type, const char *name);
 const struct swim_fixture_event *swim_fixture_find_event(
         const struct swim_fixture *b, size_t i, enum swim_event_type type, const char *name);
-/* Returns member @k. The result's name is NULL if the member is unknown. */
+/* Returns member @k. The result's name is nullptr if the member is unknown. */
 struct swim_member swim_fixture_member(const struct swim_fixture *b, unsigned k);

@@ -19,15 +19,15 @@ bool view_script_is_alive(void *ctx, const char *node)
         for (const char *const *p = w->alive; p && *p; p++)
                 if (strcmp(*p, node) == 0)
                         return true;
-        return w->alive == NULL;
+        return w->alive == nullptr;
 }
 
 /* ---- objects ---- */
 
 static struct object *decode(enum view_script_kind kind, const char *json)
 {
-        CLEANUP(json_deletep) cJSON *tree = NULL;
-        struct object *o = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
+        struct object *o = nullptr;
 
         ck_assert_msg(json_parse(&tree, json, strlen(json)) == 0, "%s", json);
         ck_assert_msg(decoders[kind](&o, tree) == 0, "%s", json);
@@ -95,12 +95,12 @@ static struct view_script_object *find(
                 if (w->objects[i].kind == kind && strcmp(w->objects[i].o->name, name) == 0 &&
                         strcmp(w->objects[i].o->ns, ns) == 0)
                         return &w->objects[i];
-        return NULL;
+        return nullptr;
 }
 
 void view_script_put(struct view_script *w, enum view_script_kind kind, const char *json)
 {
-        struct object *o = decode(kind, json), *old = NULL;
+        struct object *o = decode(kind, json), *old = nullptr;
         struct view_script_object *at = find(w, kind, o->ns, o->name);
 
         if (!at) {
@@ -119,10 +119,10 @@ void view_script_delete(struct view_script *w, enum view_script_kind kind, const
         struct view_script_object *at = find(w, kind, ns, name);
         struct object *old;
 
-        ck_assert_msg(at != NULL, "nothing to remove: %s", name);
+        ck_assert_msg(at != nullptr, "nothing to remove: %s", name);
         old = at->o;
         *at = w->objects[--w->n];
-        view_script_update(w, kind, old, NULL);
+        view_script_update(w, kind, old, nullptr);
         object_free(old);
 }
 
@@ -263,7 +263,7 @@ static void add_record(struct buf *b, const struct tokens *in)
 static void exec_service(struct view_script *w, const struct tokens *in)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
-        const char *type = "LoadBalancer", *class = NULL;
+        const char *type = "LoadBalancer", *class = nullptr;
 
         for (size_t i = 3; i < in->n; i++) {
                 if (strncmp(in->v[i], "type=", 5) == 0)
@@ -408,7 +408,7 @@ void view_script_run(struct view_script *w)
                         l2view_set_active(w->view, &now->vips[i].ip);
         for (size_t i = 0; w->last_desired && i < w->last_desired->n; i++)
                 if (!w->last_desired->vips[i].candidates && !desired_find(now, &w->last_desired->vips[i].ip))
-                        l2view_set_inactive(w->view, &w->last_desired->vips[i].ip, NULL, false);
+                        l2view_set_inactive(w->view, &w->last_desired->vips[i].ip, nullptr, false);
         (void)desired_free(w->last_desired);
         w->last_desired = now;
         run(w);
@@ -426,7 +426,7 @@ static void sort_reports(const char *in, char *out, size_t size)
         size_t n = 0;
 
         (void)snprintf(copy, sizeof(copy), "%s", in);
-        for (char *p = copy, *end; (end = strstr(p, "; ")) != NULL; p = end + 2) {
+        for (char *p = copy, *end; (end = strstr(p, "; ")) != nullptr; p = end + 2) {
                 *end = '\0';
                 ck_assert_uint_lt(n, ARRAY_LEN(parts));
                 parts[n++] = p;
@@ -458,7 +458,7 @@ static void add_names(char out[static 512], const char *const *names, size_t n)
 
 void view_script_format_desired(const struct l2view *v, char out[static 512])
 {
-        CLEANUP(desired_freep) struct desired *d = NULL;
+        CLEANUP(desired_freep) struct desired *d = nullptr;
 
         d = l2view_desired(v);
         out[0] = '\0';
@@ -480,7 +480,7 @@ void view_script_format_desired(const struct l2view *v, char out[static 512])
 
 void view_script_exec(struct view_script *w, const char *line, const char *case_name)
 {
-        static const char *const alive[] = { "n2", "n3", NULL };
+        static const char *const alive[] = { "n2", "n3", nullptr };
         char text[512];
         struct tokens in;
 
@@ -508,7 +508,7 @@ void view_script_exec(struct view_script *w, const char *line, const char *case_
         else if (strcmp(in.v[0], "links") == 0)
                 exec_links(w, &in);
         else if (strcmp(in.v[0], "wait") == 0)
-                w->now_ms += strtoull(in.v[1], NULL, 10);
+                w->now_ms += strtoull(in.v[1], nullptr, 10);
         else if (strcmp(in.v[0], "members") == 0) {
                 w->alive = alive;
                 l2view_members_changed(w->view);
@@ -519,7 +519,7 @@ void view_script_exec(struct view_script *w, const char *line, const char *case_
                 if (in.v[0][0] == 't')
                         l2view_set_active(w->view, &ip);
                 else
-                        l2view_set_inactive(w->view, &ip, in.n > 2 ? in.v[2] : NULL, false);
+                        l2view_set_inactive(w->view, &ip, in.n > 2 ? in.v[2] : nullptr, false);
         } else if (strcmp(in.v[0], "desired") == 0) {
                 view_script_run(w);
                 view_script_format_desired(w->view, text);

@@ -40,7 +40,7 @@ struct view_script {
         size_t n;
         uint64_t now_ms;
         char reported[8192];
-        /* NULL-terminated names of the nodes with a live speaker; NULL means all nodes. */
+        /* Null-terminated names of the nodes with a live speaker; nullptr means all nodes. */
         const char *const *alive;
         /* If true, only the "take" and "lose" commands change which VIPs are active. If false, every desired
          * VIP without a candidate list becomes active automatically. */

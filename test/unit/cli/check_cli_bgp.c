@@ -155,11 +155,11 @@ static int dispatch(struct cli_output *out, struct model *m, enum command comman
 {
         switch (command) {
         case BGP: return cli_cmd_bgp(out, m);
-        case WHY: return cli_cmd_why(out, m, "shop", "web", NULL);
-        case WHO: return cli_cmd_who(out, m, "10.9.0.1", NULL);
-        case STATUS: return cli_cmd_status(out, m, out->format, NULL);
-        case POOLS: return cli_cmd_pools(out, m, NULL);
-        default: return cli_cmd_check(out, m, NULL, NULL);
+        case WHY: return cli_cmd_why(out, m, "shop", "web", nullptr);
+        case WHO: return cli_cmd_who(out, m, "10.9.0.1", nullptr);
+        case STATUS: return cli_cmd_status(out, m, out->format, nullptr);
+        case POOLS: return cli_cmd_pools(out, m, nullptr);
+        default: return cli_cmd_check(out, m, nullptr, nullptr);
         }
 }
 
@@ -305,7 +305,7 @@ TEST(denied_bgp_list_is_mentioned_only_with_bgp, .rows = 2)
 
         fixture_build(&s, _i ? BGPADV("all", "") : "");
         bgp_fixture_empty_list(&s, SNAP_BGPPEER, SNAP_DENIED);
-        ck_assert_int_eq(cli_missing_data_note(a, &s, ~0u, SNAP_BGPPEER) != NULL, _i);
+        ck_assert_int_eq(cli_missing_data_note(a, &s, ~0u, SNAP_BGPPEER) != nullptr, _i);
         snapshot_fini(&s);
 }
 
@@ -326,10 +326,10 @@ static const struct {
 
 TEST(bug_report_has_no_password, .rows = ARRAY_LEN(secrets))
 {
-        CLEANUP(json_deletep) cJSON *json = NULL;
-        CLEANUP(freep) char *text = NULL;
+        CLEANUP(json_deletep) cJSON *json = nullptr;
+        CLEANUP(freep) char *text = nullptr;
 
-        ck_assert_int_eq(yaml_parse(&json, secrets[_i].yaml, strlen(secrets[_i].yaml), NULL), 0);
+        ck_assert_int_eq(yaml_parse(&json, secrets[_i].yaml, strlen(secrets[_i].yaml), nullptr), 0);
         redact_object(json, secrets[_i].kind);
         text = cJSON_PrintUnformatted(json);
         ck_assert_msg(!strstr(text, "hunter2") && strstr(text, secrets[_i].kept), "%s", text);

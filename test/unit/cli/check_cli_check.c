@@ -257,63 +257,63 @@ static const struct {
         const char *name, *objects;
         int dry_run_status;
         const char *dry_run_message;
-        /* The first verb of this component's rule for this resource is denied. If only resource is NULL, the
-         * component's permissions are unknown. If both are NULL, everything is allowed. */
+        /* The first verb of this component's rule for this resource is denied. If only resource is nullptr,
+         * the component's permissions are unknown. If both are nullptr, everything is allowed. */
         const char *component, *resource;
         const char *row;
         int code;
 } probe_cases[] = {
-        { "the webhook rejects an invalid pool", WEBHOOK("x"), 403, DENIED, NULL, NULL,
+        { "the webhook rejects an invalid pool", WEBHOOK("x"), 403, DENIED, nullptr, nullptr,
                 "ok        admission           the webhook rejects an invalid pool (tested with a dry run)\n",
                 CLI_EXIT_OK },
         { "another webhook rejects it", WEBHOOK("x"), 403,
-                "admission webhook \"policy.example\" denied the request: no", NULL, NULL,
+                "admission webhook \"policy.example\" denied the request: no", nullptr, nullptr,
                 "unknown   admission           the dry run did not reach the webhook: admission webhook \"policy",
                 CLI_EXIT_OK },
-        { "the user lacks permission", WEBHOOK("x"), 403, "ipaddresspools.metallb.io is forbidden", NULL,
-                NULL,
+        { "the user lacks permission", WEBHOOK("x"), 403, "ipaddresspools.metallb.io is forbidden", nullptr,
+                nullptr,
                 "unknown   admission           the dry run did not reach the webhook: ipaddresspools.metallb.io is forbidden\n",
                 CLI_EXIT_OK },
-        { "the webhook is unreachable", WEBHOOK("x"), 500, "failed calling webhook: connection refused", NULL,
-                NULL,
+        { "the webhook is unreachable", WEBHOOK("x"), 500, "failed calling webhook: connection refused",
+                nullptr, nullptr,
                 "FAIL      admission           pools cannot be changed: failed calling webhook: connection refused\n",
                 CLI_EXIT_FINDINGS },
         { "a firewall drops the calls", WEBHOOK("x"), 500,
-                FAILED_CALL(OWN_WEBHOOK, "context deadline exceeded"), NULL, NULL,
+                FAILED_CALL(OWN_WEBHOOK, "context deadline exceeded"), nullptr, nullptr,
                 "FAIL      admission           pools cannot be changed: " FAILED_CALL(
                         OWN_WEBHOOK, "context deadline exceeded") OPEN_THE_PORT,
                 CLI_EXIT_FINDINGS },
         { "a firewall rejects the calls", WEBHOOK("x"), 500,
-                FAILED_CALL(OWN_WEBHOOK, "connect: no route to host"), NULL, NULL,
+                FAILED_CALL(OWN_WEBHOOK, "connect: no route to host"), nullptr, nullptr,
                 "no route to host" OPEN_THE_PORT, CLI_EXIT_FINDINGS },
         { "the proxy of k3s cannot connect", WEBHOOK("x"), 500, FAILED_CALL(OWN_WEBHOOK, K3S_PROXY_ERROR),
-                NULL, NULL, K3S_PROXY_ERROR OPEN_THE_PORT, CLI_EXIT_FINDINGS },
+                nullptr, nullptr, K3S_PROXY_ERROR OPEN_THE_PORT, CLI_EXIT_FINDINGS },
         { "the calls are refused although a controller is ready", WEBHOOK("x"), 500,
-                FAILED_CALL(OWN_WEBHOOK, "connect: connection refused"), NULL, NULL,
+                FAILED_CALL(OWN_WEBHOOK, "connect: connection refused"), nullptr, nullptr,
                 "connection refused" OPEN_THE_PORT, CLI_EXIT_FINDINGS },
         { "the calls are refused, and no controller is ready",
                 WEBHOOK("x") COMPONENT_POD("c", "controller", "n1", "False", ""), 500,
-                FAILED_CALL(OWN_WEBHOOK, "connect: connection refused"), NULL, NULL, "connection refused\n",
-                CLI_EXIT_FINDINGS },
+                FAILED_CALL(OWN_WEBHOOK, "connect: connection refused"), nullptr, nullptr,
+                "connection refused\n", CLI_EXIT_FINDINGS },
         { "the controller is not ready", WEBHOOK("x"), 500,
-                FAILED_CALL(OWN_WEBHOOK, "no endpoints available"), NULL, NULL, "no endpoints available\n",
-                CLI_EXIT_FINDINGS },
+                FAILED_CALL(OWN_WEBHOOK, "no endpoints available"), nullptr, nullptr,
+                "no endpoints available\n", CLI_EXIT_FINDINGS },
         { "another webhook is unreachable", WEBHOOK("x"), 500,
-                FAILED_CALL("policy.example", "context deadline exceeded"), NULL, NULL,
+                FAILED_CALL("policy.example", "context deadline exceeded"), nullptr, nullptr,
                 "context deadline exceeded\n", CLI_EXIT_FINDINGS },
-        { "the API server does not respond", WEBHOOK("x"), 0, "", NULL, NULL,
+        { "the API server does not respond", WEBHOOK("x"), 0, "", nullptr, nullptr,
                 "FAIL      admission           pools cannot be changed: the API server does not respond\n",
                 CLI_EXIT_FINDINGS },
-        { "the invalid pool is accepted", WEBHOOK("x"), 201, "", NULL, NULL,
+        { "the invalid pool is accepted", WEBHOOK("x"), 201, "", nullptr, nullptr,
                 "FAIL      admission           an invalid pool would be accepted, because the webhook does not respond. Check the controller's log, and let the API server reach its port 9443\n",
                 CLI_EXIT_FINDINGS },
-        { "all permissions are granted", "", 403, DENIED, NULL, NULL,
+        { "all permissions are granted", "", 403, DENIED, nullptr, nullptr,
                 "ok        RBAC                the controller and the speakers have all required permissions\n",
                 CLI_EXIT_OK },
         { "a required permission is missing", "", 403, DENIED, "speaker", "nodes",
                 "FAIL      RBAC                the speaker lacks permission to list nodes: it cannot run. Apply the RBAC rules of the chart or manifests\n",
                 CLI_EXIT_FINDINGS },
-        { "the speakers' permissions are unknown", "", 403, DENIED, "speaker", NULL,
+        { "the speakers' permissions are unknown", "", 403, DENIED, "speaker", nullptr,
                 "unknown   RBAC                not checked for speakers: you lack permission to create SubjectAccessReviews, or the ServiceAccount was not found\n",
                 CLI_EXIT_OK },
         { "a permission for a feature that is off", "", 403, DENIED, "controller", "pods/status",
@@ -361,7 +361,7 @@ TEST(check_reports_probe_results, .rows = ARRAY_LEN(probe_cases))
         snapshot_seal(&s);
         ck_assert_int_eq(model_init(&m, &s), 0);
         p.arena = m.arena;
-        r = cli_cmd_check(&p, &m, &probes, NULL);
+        r = cli_cmd_check(&p, &m, &probes, nullptr);
         ck_assert_msg(
                 strstr(buf_str(&out), probe_cases[_i].row), "%s:\n%s", probe_cases[_i].name, buf_str(&out));
         ck_assert_msg(r == probe_cases[_i].code, "%s: %d", probe_cases[_i].name, r);
@@ -405,7 +405,7 @@ TEST(check_runs_before_installation)
         snapshot_seal(&s);
         ck_assert_int_eq(model_init(&m, &s), 0);
         p.arena = m.arena;
-        ck_assert_int_eq(cli_cmd_check(&p, &m, &probes, NULL), CLI_EXIT_FINDINGS);
+        ck_assert_int_eq(cli_cmd_check(&p, &m, &probes, nullptr), CLI_EXIT_FINDINGS);
         for (size_t i = 0; i < ARRAY_LEN(rows); i++)
                 ck_assert_msg(strstr(buf_str(&out), rows[i]), "%s in:\n%s", rows[i], buf_str(&out));
         ck_assert_msg(
@@ -426,7 +426,7 @@ TEST(check_prints_expected_row, .rows = ARRAY_LEN(cases))
         fixture_add_yaml(&s, ALL_PODS("True", ""));
         ck_assert_int_eq(model_init(&m, &s), 0);
         p.arena = m.arena;
-        r = cli_cmd_check(&p, &m, NULL, NULL);
+        r = cli_cmd_check(&p, &m, nullptr, nullptr);
         ck_assert_msg(strstr(buf_str(&out), cases[_i].row), "%s:\n%s", cases[_i].name, buf_str(&out));
         if (strstr(cases[_i].row, "has only node IPs")) /* No other row calls that wrong, or denies it. */
                 ck_assert(!strstr(buf_str(&out), "contains the IP") &&

@@ -53,7 +53,8 @@ static void stop(void)
 
 static void assert_if_disabled(int i, const char *part)
 {
-        ck_assert_msg((strstr(buf_str(&text), part) != NULL) == cases[i].is_disabled, "%s", buf_str(&text));
+        ck_assert_msg(
+                (strstr(buf_str(&text), part) != nullptr) == cases[i].is_disabled, "%s", buf_str(&text));
 }
 
 TEST(check_passes, .rows = ARRAY_LEN(cases))
@@ -64,7 +65,7 @@ TEST(check_passes, .rows = ARRAY_LEN(cases))
         for (size_t i = 0; i < CHECK_RBAC_N_RULES; i++)
                 if (check_rbac_rules[i].component[0] == 'c')
                         probes.permissions[i].known = probes.permissions[i].allowed = ~0u;
-        ck_assert_int_eq(cli_cmd_check(&out, &model, &probes, NULL),
+        ck_assert_int_eq(cli_cmd_check(&out, &model, &probes, nullptr),
                 cases[_i].is_disabled ? CLI_EXIT_OK : CLI_EXIT_FINDINGS);
         assert_if_disabled(_i, "disabled (--speakers=false)");
         assert_if_disabled(_i, "the controller has all required permissions");
@@ -75,7 +76,7 @@ TEST(check_passes, .rows = ARRAY_LEN(cases))
 TEST(status_has_no_problems, .rows = ARRAY_LEN(cases))
 {
         start(_i);
-        ck_assert_int_eq(cli_cmd_status(&out, &model, CLI_FORMAT_TEXT, NULL), 0);
+        ck_assert_int_eq(cli_cmd_status(&out, &model, CLI_FORMAT_TEXT, nullptr), 0);
         assert_if_disabled(_i, "no problems\n");
         assert_if_disabled(_i, "SERVICES   1 of type LoadBalancer\n");
         assert_if_disabled(_i, "SPEAKERS\nthe speakers are disabled (--speakers=false)");
@@ -84,10 +85,10 @@ TEST(status_has_no_problems, .rows = ARRAY_LEN(cases))
 TEST(why_reports_only_the_assignment, .rows = ARRAY_LEN(cases))
 {
         start(_i);
-        ck_assert_int_eq(cli_cmd_why(&out, &model, "shop", "web", NULL), 0);
+        ck_assert_int_eq(cli_cmd_why(&out, &model, "shop", "web", nullptr), 0);
         assert_if_disabled(
                 _i, "shop/web: 192.168.1.240 is assigned; the speakers are disabled (--speakers=false)");
-        ck_assert((strstr(buf_str(&text), "RANK") == NULL) == cases[_i].is_disabled);
+        ck_assert((strstr(buf_str(&text), "RANK") == nullptr) == cases[_i].is_disabled);
 }
 
 TEST(plan_needs_no_advertisement, .rows = ARRAY_LEN(cases))
@@ -96,8 +97,8 @@ TEST(plan_needs_no_advertisement, .rows = ARRAY_LEN(cases))
 
         start(_i);
         fixture_add_yaml(&files, POOL("new", "addresses: [192.168.1.250/32]"));
-        ck_assert_int_eq(cli_cmd_plan(&out, &snap, &files, false, CLI_FORMAT_TEXT, NULL), CLI_EXIT_OK);
-        ck_assert_msg((strstr(buf_str(&text), "L2Advertisement") == NULL) == cases[_i].is_disabled, "%s",
+        ck_assert_int_eq(cli_cmd_plan(&out, &snap, &files, false, CLI_FORMAT_TEXT, nullptr), CLI_EXIT_OK);
+        ck_assert_msg((strstr(buf_str(&text), "L2Advertisement") == nullptr) == cases[_i].is_disabled, "%s",
                 buf_str(&text));
         snapshot_fini(&files);
 }

@@ -95,7 +95,7 @@ static void reset_or_reject(const struct fake_cluster *t, struct fake_conn *c, c
 static void handle_request(void *ctx, struct fake_conn *c, const struct fake_request *req)
 {
         const struct fake_cluster *t = ctx;
-        bool single = strstr(req->target, "/services/") != NULL;
+        bool single = strstr(req->target, "/services/") != nullptr;
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         const cJSON *o;
         size_t n = 0;
@@ -154,11 +154,11 @@ static pid_t start_server(const char *objects, const char *denied, char url[stat
         ck_assert_int_ge(pid, 0);
         if (pid == 0) {
                 struct fake_cluster t = { .denied = denied, .not_installed = strcmp(denied, "early") == 0 };
-                cJSON *tree = NULL;
+                cJSON *tree = nullptr;
                 uv_loop_t loop;
 
                 (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
-                if (yaml_parse_all(&tree, objects, strlen(objects), NULL) < 0 || uv_loop_init(&loop) < 0)
+                if (yaml_parse_all(&tree, objects, strlen(objects), nullptr) < 0 || uv_loop_init(&loop) < 0)
                         _exit(1);
                 t.objects = tree;
                 (void)snprintf(url, URL_MAX, "%s", fake_http_url(fake_http_new(&loop, handle_request, &t)));
@@ -193,7 +193,7 @@ static void fetch_snapshot(
         conf->timeout_s = 20;
         ck_assert_msg(fetch_from_cluster(s, conf, &e) == 0, "%s", e.text);
         ck_assert_int_eq(kill(pid, SIGKILL), 0);
-        ck_assert_int_eq(waitpid(pid, NULL, 0), pid);
+        ck_assert_int_eq(waitpid(pid, nullptr, 0), pid);
 }
 
 TEST(login_page_is_not_an_api_server)
@@ -210,7 +210,7 @@ TEST(login_page_is_not_an_api_server)
                 "%s is not a Kubernetes API server. Check the server in the kubeconfig", url);
         ck_assert_str_eq(e.text, want);
         ck_assert_int_eq(kill(pid, SIGKILL), 0);
-        ck_assert_int_eq(waitpid(pid, NULL, 0), pid);
+        ck_assert_int_eq(waitpid(pid, nullptr, 0), pid);
         snapshot_fini(&s);
 }
 
@@ -227,7 +227,7 @@ TEST(list_is_repeated_after_a_reset, .rows = 2)
         ck_assert_int_eq(fetch_from_cluster(&s, &conf, &e), _i ? ERR_DENIED : -ECONNRESET);
         ck_assert_msg(strstr(e.text, _i ? "rejected the credentials" : "cannot reach"), "%s", e.text);
         ck_assert_int_eq(kill(pid, SIGKILL), 0);
-        ck_assert_int_eq(waitpid(pid, NULL, 0), pid);
+        ck_assert_int_eq(waitpid(pid, nullptr, 0), pid);
         snapshot_fini(&s);
 }
 
@@ -239,7 +239,7 @@ TEST(list_is_repeated_after_a_reset, .rows = 2)
 
 TEST(pools_in_other_namespaces_are_ignored)
 {
-        struct fetch_conf conf = { .kube = NULL };
+        struct fetch_conf conf = { .kube = nullptr };
         struct snapshot s;
 
         fetch_snapshot(&s,
@@ -261,8 +261,8 @@ TEST(namespace_named_svc_is_preferred, .rows = 2)
         struct snapshot s;
 
         fetch_snapshot(&s, _i ? SERVICE("web", "", "") SERVICES_WEB : SERVICE("web", "", ""), "", &conf);
-        ck_assert_int_eq(snapshot_find(&s, SNAP_SERVICE, "svc", "web") != NULL, _i);
-        ck_assert_int_eq(snapshot_find(&s, SNAP_SERVICE, "shop", "web") != NULL, !_i);
+        ck_assert_int_eq(snapshot_find(&s, SNAP_SERVICE, "svc", "web") != nullptr, _i);
+        ck_assert_int_eq(snapshot_find(&s, SNAP_SERVICE, "shop", "web") != nullptr, !_i);
         snapshot_fini(&s);
 }
 
@@ -303,28 +303,28 @@ TEST(check_sends_rbac_and_admission_probes, .rows = N_CASES)
 }
 
 static const struct {
-        /* manager is NULL if the field manager is not fetched or cannot be read. */
+        /* manager is nullptr if the field manager is not fetched or cannot be read. */
         const char *objects, *denied, *address, *manager;
 } manager_cases[] = {
-        { SERVICE_WRITTEN_BY("kube-vip", "ip: 192.168.1.240"), "", NULL, "kube-vip" },
+        { SERVICE_WRITTEN_BY("kube-vip", "ip: 192.168.1.240"), "", nullptr, "kube-vip" },
         { SERVICE_WRITTEN_BY("kube-vip", "ip: 192.168.1.240"), "", "192.168.1.240", "kube-vip" },
-        { SERVICE_WRITTEN_BY("kube-vip", "ip: 192.168.1.240"), "", "192.168.1.241", NULL },
-        { SERVICE_WRITTEN_BY("kube-vip", "ip: 192.168.1.240") L2STATUS("n1"), "", NULL, NULL },
-        { SERVICE_WRITTEN_BY("kube-vip", "ip: 192.168.1.240"), "/services/web", NULL, NULL },
+        { SERVICE_WRITTEN_BY("kube-vip", "ip: 192.168.1.240"), "", "192.168.1.241", nullptr },
+        { SERVICE_WRITTEN_BY("kube-vip", "ip: 192.168.1.240") L2STATUS("n1"), "", nullptr, nullptr },
+        { SERVICE_WRITTEN_BY("kube-vip", "ip: 192.168.1.240"), "/services/web", nullptr, nullptr },
 };
 
 TEST(status_manager_is_fetched_only_when_needed, .rows = ARRAY_LEN(manager_cases))
 {
         const char *ip = manager_cases[_i].address;
         struct fetch_conf conf = {
-                .address = ip, .service_ns = ip ? NULL : "shop", .service_name = ip ? NULL : "web"
+                .address = ip, .service_ns = ip ? nullptr : "shop", .service_name = ip ? nullptr : "web"
         };
         const struct object *o;
         struct snapshot s;
 
         fetch_snapshot(&s, manager_cases[_i].objects, manager_cases[_i].denied, &conf);
         o = snapshot_find(&s, SNAP_STATUS_MANAGER, "shop", "web");
-        ck_assert_int_eq(o != NULL, manager_cases[_i].manager != NULL);
+        ck_assert_int_eq(o != nullptr, manager_cases[_i].manager != nullptr);
         if (o)
                 ck_assert_str_eq(snapshot_summary_of(o)->text, manager_cases[_i].manager);
         snapshot_fini(&s);
@@ -376,9 +376,9 @@ TEST(restricted_user_sees_service_conditions, .rows = ARRAY_LEN(tenant_cases))
         ck_assert(s.conditions_only);
         ck_assert_int_eq(model_init(&m, &s), 0);
         p.arena = m.arena;
-        ck_assert_int_eq(cli_cmd_why(&p, &m, "shop", "web", NULL), 0);
+        ck_assert_int_eq(cli_cmd_why(&p, &m, "shop", "web", nullptr), 0);
         ck_assert_str_eq(buf_str(&out) + strlen("shop/web: "), tenant_cases[_i].lines);
-        ck_assert_int_eq(cli_cmd_why(&p, &m, "shop", "other", NULL), ERR_MISSING);
+        ck_assert_int_eq(cli_cmd_why(&p, &m, "shop", "other", nullptr), ERR_MISSING);
         model_fini(&m);
         snapshot_fini(&s);
 }
@@ -475,7 +475,7 @@ static void make_bug_report(struct buf *archive, struct buf *summary, const char
         (void)snprintf(path, sizeof(path), "%s/report.tar", dir);
         ck_assert_msg(bug_report_write(summary, &conf, &e) == 0, "%s", e.text);
         ck_assert_int_eq(bug_report_write(summary, &conf, &e), -EEXIST);
-        ck_assert(kill(pid, SIGKILL) == 0 && waitpid(pid, NULL, 0) == pid);
+        ck_assert(kill(pid, SIGKILL) == 0 && waitpid(pid, nullptr, 0) == pid);
         f = fopen(path, "r");
         ck_assert_ptr_nonnull(f);
         for (size_t n; (n = fread(chunk, 1, sizeof(chunk), f)) > 0;)
@@ -485,7 +485,7 @@ static void make_bug_report(struct buf *archive, struct buf *summary, const char
 
 static bool contains(const struct buf *archive, const char *text)
 {
-        return memmem(buf_str(archive), archive->len, text, strlen(text)) != NULL;
+        return memmem(buf_str(archive), archive->len, text, strlen(text)) != nullptr;
 }
 
 TEST(bug_report_has_everything_but_secrets)
@@ -504,7 +504,7 @@ TEST(bug_report_has_everything_but_secrets)
         ck_assert_msg(
                 strstr(buf_str(&summary), "missing: log of s1: only the end fits"), "%s", buf_str(&summary));
         ck_assert_uint_lt(archive.len, 2 * BUG_REPORT_LOG_MAX + 65536);
-        ck_assert_int_eq(bug_report_read(&s, archive.p, archive.len, NULL), 0);
+        ck_assert_int_eq(bug_report_read(&s, archive.p, archive.len, nullptr), 0);
         ck_assert_str_eq(s.ns, "metallb-system");
         ck_assert(s.now_s == 1800000000 && s.lists[SNAP_NODE].n == 2 && s.lists[SNAP_POD].n == 1 &&
                 s.lists[SNAP_WORKLOAD].n == 2 && s.lists[SNAP_ENDPOINTSLICE].n == 1);
@@ -520,7 +520,7 @@ TEST(bug_report_names_denied_parts, .rows = 2)
         ck_assert_msg(strstr(buf_str(&summary),
                               _i ? "\nmissing: logs: forbidden\n" : "\nmissing: pods: forbidden\n"),
                 "%s", buf_str(&summary));
-        ck_assert_int_eq(bug_report_read(&s, archive.p, archive.len, NULL), 0);
+        ck_assert_int_eq(bug_report_read(&s, archive.p, archive.len, nullptr), 0);
         ck_assert_int_eq(s.lists[SNAP_POD].state, _i ? SNAP_KNOWN : SNAP_DENIED);
         ck_assert_uint_eq(s.lists[SNAP_POOL].n, 1);
         snapshot_fini(&s);

@@ -186,15 +186,15 @@ TEST(truncated_file_is_rejected, .rows = ARRAY_LEN(truncated_files))
 }
 
 static const struct {
-        const char *text, *file, *message; /* message is NULL if the file is complete enough. */
+        const char *text, *file, *message; /* message is nullptr if the file is complete enough. */
 } incomplete_cases[] = {
         { "", "now.yaml", "now.yaml contains no Service and no Node" },
         { "error: the server is gone\n", "now.yaml", "now.yaml contains no Service and no Node" },
-        { POOL("lan", ""), NULL, "the files contain no Service and no Node" },
+        { POOL("lan", ""), nullptr, "the files contain no Service and no Node" },
         { NODE(META("n1")) "---\n{apiVersion: v1, kind: ServiceList, items: []}\n", "now.yaml",
                 "now.yaml contains no Service" },
         { SERVICE("web", "", ""), "now.yaml", "now.yaml contains no Node" },
-        { SERVICE("web", "", "") NODE(META("n1")), "now.yaml", NULL },
+        { SERVICE("web", "", "") NODE(META("n1")), "now.yaml", nullptr },
 };
 
 TEST(dump_requires_services_and_nodes, .rows = ARRAY_LEN(incomplete_cases))

@@ -18,7 +18,7 @@ TEST(a_full_arena_takes_no_text)
         ck_assert_int_eq(bounded_check(a), ERR_TOO_BIG);
         ck_assert_str_eq(bounded_printf(a, "%d", 1), "");
         ck_assert_str_eq(bounded_dup(a, "text"), "");
-        ck_assert_ptr_null(bounded_dup(a, NULL));
+        ck_assert_ptr_null(bounded_dup(a, nullptr));
         ck_assert_uint_eq(arena_used(a), 0);
 }
 
@@ -45,15 +45,15 @@ TEST(a_full_model_is_an_error)
         ck_assert_int_eq(model_init(&m, &s), 0);
         own = m.arena;
         m.arena = full;
-        ck_assert_int_eq(model_elect(&m, m.arena, m.addresses, NULL, &election), ERR_TOO_BIG);
-        ck_assert_int_eq(cli_cmd_why(&out, &m, "shop", "web", NULL), ERR_TOO_BIG);
-        ck_assert_int_eq(cli_cmd_who(&out, &m, "192.168.1.240", NULL), ERR_TOO_BIG);
+        ck_assert_int_eq(model_elect(&m, m.arena, m.addresses, nullptr, &election), ERR_TOO_BIG);
+        ck_assert_int_eq(cli_cmd_why(&out, &m, "shop", "web", nullptr), ERR_TOO_BIG);
+        ck_assert_int_eq(cli_cmd_who(&out, &m, "192.168.1.240", nullptr), ERR_TOO_BIG);
         ck_assert_int_eq(announced_collect_speakers_from_model(&speakers, &m), ERR_TOO_BIG);
-        ck_assert_int_eq(cli_cmd_speakers(&out, &m, NULL), 0); /* Its caller checks the arena. */
+        ck_assert_int_eq(cli_cmd_speakers(&out, &m, nullptr), 0); /* Its caller checks the arena. */
         ck_assert_uint_eq(arena_used(full), 0);
-        ck_assert_int_eq(cli_cmd_pools(&out, &m, NULL), ERR_TOO_BIG);
-        ck_assert_int_eq(cli_cmd_status(&out, &m, CLI_FORMAT_JSON, NULL), ERR_TOO_BIG);
-        ck_assert_int_eq(cli_cmd_check(&out, &m, NULL, NULL), ERR_TOO_BIG);
+        ck_assert_int_eq(cli_cmd_pools(&out, &m, nullptr), ERR_TOO_BIG);
+        ck_assert_int_eq(cli_cmd_status(&out, &m, CLI_FORMAT_JSON, nullptr), ERR_TOO_BIG);
+        ck_assert_int_eq(cli_cmd_check(&out, &m, nullptr, nullptr), ERR_TOO_BIG);
         m.arena = own;
         model_fini(&m);
         snapshot_fini(&s);
@@ -68,7 +68,7 @@ TEST(a_full_plan_is_an_error)
         fixture_build(&current, "");
         fixture_add_yaml(&files, POOL("new", "addresses: [10.0.0.0/24]"));
         proposed = current;
-        ck_assert_int_eq(plan_apply_files(&apply, &proposed, NULL), ERR_TOO_BIG);
+        ck_assert_int_eq(plan_apply_files(&apply, &proposed, nullptr), ERR_TOO_BIG);
         ck_assert_ptr_null(apply.notes);
         snapshot_fini(&files);
         snapshot_fini(&current);
@@ -87,7 +87,7 @@ static const struct {
 TEST(the_size_of_an_object_is_limited, .rows = ARRAY_LEN(object_sizes))
 {
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
-        CLEANUP(json_deletep) cJSON *tree = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
         struct snapshot s = SNAPSHOT_INIT;
         struct err e = { 0 };
 
@@ -96,7 +96,8 @@ TEST(the_size_of_an_object_is_limited, .rows = ARRAY_LEN(object_sizes))
                 object_sizes[_i].kind, (int)object_sizes[_i].padding, "");
         ck_assert_int_eq(json_parse(&tree, buf_str(&text), text.len), 0);
         ck_assert_int_eq(snapshot_add_json(&s, tree, &e), object_sizes[_i].want);
-        ck_assert((strstr(e.text, "Node big is larger than 4 MiB") != NULL) == (object_sizes[_i].want < 0));
+        ck_assert(
+                (strstr(e.text, "Node big is larger than 4 MiB") != nullptr) == (object_sizes[_i].want < 0));
         snapshot_fini(&s);
 }
 
@@ -117,7 +118,7 @@ TEST(long_lists_need_linear_memory)
         fixture_build(&s, buf_str(&yaml));
         ck_assert_int_eq(model_init(&m, &s), 0);
         out.arena = m.arena;
-        ck_assert_int_eq(cli_cmd_status(&out, &m, CLI_FORMAT_TEXT, NULL), 0);
+        ck_assert_int_eq(cli_cmd_status(&out, &m, CLI_FORMAT_TEXT, nullptr), 0);
         ck_assert_ptr_nonnull(strstr(buf_str(&text), "host-999.example.com"));
         ck_assert_ptr_nonnull(strstr(buf_str(&text), "advertisement-999"));
         ck_assert_uint_lt(arena_used(m.arena), 1 << 20);

@@ -187,7 +187,7 @@ TEST(commands_give_expected_output_and_exit_code, .rows = ARRAY_LEN(cases))
                 "%s: %d\n%s", cases[_i].line, r, out);
         for (const char *const *f = (const char *const[]){ "now", "now-mixed", "mixed", "pools", "typo",
                      "odd", "nothing", "cut", "no-pools", "packed", "second", "folder/a.yml", "folder/notes",
-                     "folder/old.yaml", "folder", NULL };
+                     "folder/old.yaml", "folder", nullptr };
                 *f; f++)
                 ck_assert_int_eq(remove(*f), 0);
         ck_assert(fchdir(back) == 0 && close(back) == 0 && rmdir(dir) == 0);
@@ -233,7 +233,7 @@ TEST(only_a_slow_credential_plugin_gets_advice, .rows = ARRAY_LEN(credential_plu
 
 static const struct {
         const char *command; /* The path follows it. */
-        const char *text; /* The content of the file, or NULL if there is none. */
+        const char *text; /* The content of the file, or nullptr if there is none. */
         const char *end; /* The end of the message. */
 } long_path_cases[] = {
         { "plan --from none -f", ADVERTISEMENT("a", "spec: {nodeSelectors: [{matchLabels: {role: }}]}"),
@@ -243,11 +243,11 @@ static const struct {
                 "For an empty value, write \"\"\n" },
         { "plan --from none -f", ADVERTISEMENT(NAME_60 ", labels: {" NAME_60 ": a b}", ""),
                 "with a letter or digit at both ends\n" },
-        { "plan --from none -f", NULL, ": No such file or directory\n" },
+        { "plan --from none -f", nullptr, ": No such file or directory\n" },
         { "plan --from none -f", "a:\n\tb: 1\n", ": line 2: indented with a tab: use spaces\n" },
         { "status --from", "apiVersion: v1\nitems:\n- apiVersion: v1\n", ": the file is truncated" SAVE },
         { "status --from", "kind: List\n", " contains no Service and no Node" SAVE },
-        { "status --kubeconfig", NULL, ": No such file or directory\n" },
+        { "status --kubeconfig", nullptr, ": No such file or directory\n" },
         { "status --kubeconfig", "a: b: c\n", "mapping values are not allowed in this context\n" },
         { "status --kubeconfig", "kind: Config\n",
                 " has no current-context; set one with kubectl config use-context\n" },
@@ -329,7 +329,7 @@ TEST(output_matches_golden_file)
         fd = open("answers.txt", O_RDONLY | O_CLOEXEC);
         ck_assert(fd >= 0 && read(fd, want, sizeof(want) - 1) > 0 && close(fd) == 0);
         for (const char *at = want; (at = strstr(at, PROMPT)); n++) {
-                CLEANUP(freep) char *line = NULL;
+                CLEANUP(freep) char *line = nullptr;
                 int r;
 
                 at += strlen(PROMPT);

@@ -97,7 +97,7 @@ TEST(pools_command_names_misplaced_pool)
         namespace_filter(&s);
         ck_assert_int_eq(model_init(&m, &s), 0);
         p.arena = m.arena;
-        ck_assert_int_eq(cli_cmd_pools(&p, &m, NULL), 0);
+        ck_assert_int_eq(cli_cmd_pools(&p, &m, nullptr), 0);
         ck_assert_str_eq(buf_str(&out),
                 "no IPAddressPool in namespace lb; IPAddressPool a is in namespace default, where it is ignored (create it in lb)\n");
         model_fini(&m);
@@ -166,19 +166,19 @@ TEST(other_controllers_are_not_recognised, .rows = ARRAY_LEN(pods))
         "---\napiVersion: v1\nkind: Pod\nmetadata: {name: s, namespace: lb, labels: {component: speaker}}\n" spec
 
 static const struct {
-        /* class is NULL if the class is expected to be unknown. */
+        /* class is nullptr if the class is expected to be unknown. */
         const char *name, *objects, *user_class, *class;
 } classes[] = {
-        { "nothing of the kind", SVC("a", "other", ""), NULL, "" },
+        { "nothing of the kind", SVC("a", "other", ""), nullptr, "" },
         { "told", SPEAKER_POD(SPEC_WITH_CLASS), "a/b", "a/b" },
         { "told to have none", SVC("a", "other", CLASS_X), "", "" },
-        { "by a flag", SPEAKER_POD(SPEC_WITH_CLASS) SVC("a", FROM_POOL, CLASS_X), NULL, "p/q" },
-        { "by the lack of a flag", SPEAKER_POD("") SVC("a", FROM_POOL, CLASS_X), NULL, "" },
-        { "by who has an address", SVC("a", FROM_POOL, CLASS_X) SVC("b", "other", ""), NULL, "x/y" },
-        { "by who has an address, without one", SVC("a", "other", CLASS_X) SVC("b", FROM_POOL, ""), NULL,
+        { "by a flag", SPEAKER_POD(SPEC_WITH_CLASS) SVC("a", FROM_POOL, CLASS_X), nullptr, "p/q" },
+        { "by the lack of a flag", SPEAKER_POD("") SVC("a", FROM_POOL, CLASS_X), nullptr, "" },
+        { "by who has an address", SVC("a", FROM_POOL, CLASS_X) SVC("b", "other", ""), nullptr, "x/y" },
+        { "by who has an address, without one", SVC("a", "other", CLASS_X) SVC("b", FROM_POOL, ""), nullptr,
                 "" },
-        { "by nothing", SVC("a", "other", CLASS_X), NULL, NULL },
-        { "by two that differ", SVC("a", FROM_POOL, CLASS_X) SVC("b", FROM_POOL, ""), NULL, NULL },
+        { "by nothing", SVC("a", "other", CLASS_X), nullptr, nullptr },
+        { "by two that differ", SVC("a", FROM_POOL, CLASS_X) SVC("b", FROM_POOL, ""), nullptr, nullptr },
 };
 
 TEST(lb_class_is_detected, .rows = ARRAY_LEN(classes))

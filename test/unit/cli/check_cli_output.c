@@ -22,25 +22,25 @@ static int split(char *args[static ARGS_MAX], char *line)
 }
 
 static const struct {
-        const char *line, *error; /* error is NULL if the command line is valid. */
+        const char *line, *error; /* error is nullptr if the command line is valid. */
 } command_lines[] = {
-        { "status", NULL },
-        { "status -o wide --no-color", NULL },
-        { "-o json status", NULL },
-        { "status -oyaml", NULL },
-        { "status --output=json", NULL },
-        { "why web -n shop", NULL },
-        { "why --namespace=shop web", NULL },
-        { "why -- -odd-", NULL },
-        { "who 10.0.0.1 --timeout 5s", NULL },
-        { "plan -f a -f b --prune --from c", NULL },
-        { "plan -f -", NULL },
-        { "plan --help", NULL },
-        { "--help", NULL },
-        { "help why", NULL },
-        { "completion zsh", NULL },
-        { "version", NULL },
-        { "__complete why -", NULL },
+        { "status", nullptr },
+        { "status -o wide --no-color", nullptr },
+        { "-o json status", nullptr },
+        { "status -oyaml", nullptr },
+        { "status --output=json", nullptr },
+        { "why web -n shop", nullptr },
+        { "why --namespace=shop web", nullptr },
+        { "why -- -odd-", nullptr },
+        { "who 10.0.0.1 --timeout 5s", nullptr },
+        { "plan -f a -f b --prune --from c", nullptr },
+        { "plan -f -", nullptr },
+        { "plan --help", nullptr },
+        { "--help", nullptr },
+        { "help why", nullptr },
+        { "completion zsh", nullptr },
+        { "version", nullptr },
+        { "__complete why -", nullptr },
         { "nope", "unknown command \"nope\": see --help" },
         { "status --nope", "unknown flag --nope: see --help" },
         { "status -o", "--output needs a value (FORMAT)" },
@@ -59,9 +59,9 @@ static const struct {
         { "pools --prune", "--prune does not apply to pools" },
         { "plan -f=", "the file name is empty. Check for an unset shell variable" },
         { "pools -w", "--watch does not apply to pools, only to status" },
-        { "pools -o json -n x -A --as u --as-group a --as-group b --as-uid 1", NULL },
-        { "--version", NULL },
-        { "version -n x --context c -o yaml", NULL },
+        { "pools -o json -n x -A --as u --as-group a --as-group b --as-uid 1", nullptr },
+        { "--version", nullptr },
+        { "version -n x --context c -o yaml", nullptr },
         { "pools --as-group a", "--as-group and --as-uid require --as" },
         { "pools --as=a\nX:y", "--as, --as-group and --as-uid must not be blank" },
         { "pools --as=\t", "--as, --as-group and --as-uid must not be blank" },
@@ -91,7 +91,7 @@ TEST(flags_are_stored_in_options)
         char *args[ARGS_MAX];
         struct cli_options o;
 
-        ck_assert_int_eq(cli_options_parse(&o, split(args, line), args, NULL), 0);
+        ck_assert_int_eq(cli_options_parse(&o, split(args, line), args, nullptr), 0);
         ck_assert(o.command == CLI_CMD_PLAN && o.format == CLI_FORMAT_YAML && o.prune && o.timeout_s == 7);
         ck_assert(o.n_files == 2 && o.n_from == 1);
         ck_assert_str_eq(o.files[1], "c");
@@ -104,7 +104,7 @@ TEST(impersonation_flags_become_headers)
         CLEANUP(buf_fini) struct buf headers = BUF_INIT;
         struct cli_options o;
 
-        ck_assert_int_eq(cli_options_parse(&o, split(args, line), args, NULL), 0);
+        ck_assert_int_eq(cli_options_parse(&o, split(args, line), args, nullptr), 0);
         cli_options_impersonation(&headers, &o);
         ck_assert_str_eq(buf_str(&headers),
                 "Impersonate-User: u\nImpersonate-Uid: 1\nImpersonate-Group: a\nImpersonate-Group: b");
@@ -116,7 +116,7 @@ TEST(empty_flag_value_means_unset)
         char *args[ARGS_MAX];
         struct cli_options o;
 
-        ck_assert_int_eq(cli_options_parse(&o, split(args, line), args, NULL), 0);
+        ck_assert_int_eq(cli_options_parse(&o, split(args, line), args, nullptr), 0);
         ck_assert(!o.ns && !o.context && !o.install_ns);
         /* An empty class is kept: it means Services without a loadBalancerClass. */
         ck_assert_str_eq(o.lb_class, "");
@@ -181,10 +181,10 @@ TEST(completion_scripts_are_generated, .rows = 3)
 
 static void add_yaml(struct snapshot *s, const char *text)
 {
-        CLEANUP(json_deletep) cJSON *tree = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
 
-        ck_assert_int_eq(yaml_parse_all(&tree, text, strlen(text), NULL), 0);
-        ck_assert_int_eq(snapshot_add_json(s, tree, NULL), 0);
+        ck_assert_int_eq(yaml_parse_all(&tree, text, strlen(text), nullptr), 0);
+        ck_assert_int_eq(snapshot_add_json(s, tree, nullptr), 0);
 }
 
 TEST(lists_and_documents_are_loaded_by_kind)
@@ -256,17 +256,17 @@ static void make_doc(struct buf *out, enum cli_format f)
 {
         struct encode_doc d = { .first = true };
 
-        encode_open(&d, NULL, '{');
+        encode_open(&d, nullptr, '{');
         encode_string(&d, "a", "x: \"y\"");
-        encode_string(&d, "gone", NULL);
+        encode_string(&d, "gone", nullptr);
         encode_open(&d, "empty", '[');
         encode_close(&d, ']');
         encode_open(&d, "list", '[');
-        encode_open(&d, NULL, '{');
+        encode_open(&d, nullptr, '{');
         encode_int(&d, "n", -3);
         encode_bool(&d, "b", true);
         encode_close(&d, '}');
-        encode_string(&d, NULL, "yes");
+        encode_string(&d, nullptr, "yes");
         encode_close(&d, ']');
         encode_close(&d, '}');
         encode_finish(&d, out, f);
@@ -275,12 +275,12 @@ static void make_doc(struct buf *out, enum cli_format f)
 TEST(encoded_documents_round_trip, .rows = 2)
 {
         static const enum cli_format formats[] = { CLI_FORMAT_JSON, CLI_FORMAT_YAML };
-        CLEANUP(json_deletep) cJSON *tree = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        CLEANUP(freep) char *again = NULL;
+        CLEANUP(freep) char *again = nullptr;
 
         make_doc(&out, formats[_i]);
-        ck_assert_int_eq(yaml_parse(&tree, buf_str(&out), out.len, NULL), 0);
+        ck_assert_int_eq(yaml_parse(&tree, buf_str(&out), out.len, nullptr), 0);
         again = cJSON_PrintUnformatted(tree);
         ck_assert_str_eq(
                 again, "{\"a\":\"x: \\\"y\\\"\",\"empty\":[],\"list\":[{\"n\":-3,\"b\":true},\"yes\"]}");

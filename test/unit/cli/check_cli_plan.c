@@ -190,8 +190,8 @@ TEST(plan_notes_unreadable_lists, .rows = 2)
 
         fixture_build(&s, "");
         s.lists[SNAP_NAMESPACE].state = SNAP_DENIED;
-        ck_assert_int_eq(
-                run_plan_as(&out, &s, L2ADV("ad", ""), false, _i ? CLI_FORMAT_YAML : CLI_FORMAT_TEXT, NULL),
+        ck_assert_int_eq(run_plan_as(&out, &s, L2ADV("ad", ""), false, _i ? CLI_FORMAT_YAML : CLI_FORMAT_TEXT,
+                                 nullptr),
                 0);
         ck_assert_msg(strstr(buf_str(&out), "not allowed to read namespaces"), "%s", buf_str(&out));
         snapshot_fini(&s);
@@ -204,7 +204,7 @@ TEST(json_output_includes_notes)
 
         fixture_build(&s, "");
         ck_assert_int_eq(run_plan_as(&out, &s, POOL("more", "addresses: [192.168.1.0/25]"), false,
-                                 CLI_FORMAT_JSON, NULL),
+                                 CLI_FORMAT_JSON, nullptr),
                 0);
         ck_assert_msg(strstr(buf_str(&out), "\"notes\": [\n        \"IPAddressPool more is new\"\n    ]"),
                 "%s", buf_str(&out));
@@ -235,7 +235,7 @@ TEST(services_with_impossible_names_are_left_out, .rows = 2)
                 ck_assert_int_eq(diagnose_service(&result, &m, service), 0);
         }
         model_fini(&m);
-        ck_assert_int_eq(run_plan(&out, &s, L2ADV("ad", ""), false, NULL), 0);
+        ck_assert_int_eq(run_plan(&out, &s, L2ADV("ad", ""), false, nullptr), 0);
         ck_assert_str_eq(
                 buf_str(&out), "no Service would change\n(2 objects could not be decoded and are ignored)\n");
         snapshot_fini(&s);
@@ -282,7 +282,7 @@ TEST(plan_is_linear_up_to_its_limit, .timeout_s = 120)
 TEST(plan_has_the_crds_limit_of_addresses, .rows = 2, .timeout_s = 120)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT, text = BUF_INIT;
-        CLEANUP(json_deletep) cJSON *json = NULL;
+        CLEANUP(json_deletep) cJSON *json = nullptr;
         struct snapshot s, files = SNAPSHOT_INIT;
         struct err e = { 0 };
 
@@ -292,7 +292,7 @@ TEST(plan_has_the_crds_limit_of_addresses, .rows = 2, .timeout_s = 120)
                 buf_addf(&text, "%s\"11.%u.%u.%u/32\"", i > 0 ? "," : "", i >> 16, i >> 8 & 255, i & 255);
         buf_adds(&text, "]}}");
         ck_assert_int_eq(json_parse(&json, text.p, text.len), 0);
-        ck_assert_int_eq(snapshot_add_json(&files, json, NULL), 0);
+        ck_assert_int_eq(snapshot_add_json(&files, json, nullptr), 0);
         fixture_build(&s, "");
         ck_assert_int_eq(
                 cli_cmd_plan(&(struct cli_output){ .buf = &out }, &s, &files, false, CLI_FORMAT_TEXT, &e),

@@ -87,17 +87,17 @@ TEST(plan_warns_about_a_peer_beyond_the_limit, .rows = 2)
                         i, i + 1);
         bgp_fixture_build(&s, "");
         ck_assert_int_eq(run_plan(&text, &s, buf_str(&peers), false, CLI_FORMAT_TEXT), CLI_EXIT_FINDINGS);
-        ck_assert_int_eq(strstr(buf_str(&text), "limit") != NULL, _i);
+        ck_assert_int_eq(strstr(buf_str(&text), "limit") != nullptr, _i);
         ck_assert_int_eq(
                 strstr(buf_str(&text),
-                        "warning: BGPPeer s63: on n1, n2: the node has reached its limit of 64") != NULL,
+                        "warning: BGPPeer s63: on n1, n2: the node has reached its limit of 64") != nullptr,
                 _i);
 }
 
 TEST(document_lists_sessions)
 {
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
-        CLEANUP(json_deletep) cJSON *json = NULL;
+        CLEANUP(json_deletep) cJSON *json = nullptr;
         struct snapshot s;
 
         bgp_fixture_build(&s, "");

@@ -72,7 +72,7 @@ static size_t count_rule_permissions(struct granted *g, const cJSON *rule)
 
 TEST(rules_match_manifest_permissions)
 {
-        CLEANUP(json_deletep) cJSON *docs = NULL;
+        CLEANUP(json_deletep) cJSON *docs = nullptr;
         const cJSON *doc, *rule;
         size_t granted = 0, checked = 0, len;
 

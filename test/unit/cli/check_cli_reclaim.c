@@ -96,7 +96,7 @@ static const struct {
         { MOVED PARTNER, "shop", "web", 2,
                 .text = "Service shop/x has it, and could move too. Name both, or use -A" },
         { MOVED, "other", "web", ERR_MISSING, .text = "there is no Service web in namespace other" },
-        { MOVED, NULL, "wbe", ERR_MISSING, .text = "there is no Service wbe in any namespace" },
+        { MOVED, nullptr, "wbe", ERR_MISSING, .text = "there is no Service wbe in any namespace" },
         { MOVED, .code = ERR_MISSING, .text = "--lb-class", .adjust = hide_class },
         { MOVED, .format = CLI_FORMAT_YAML, .text = "state: \"planned\"" },
         { MOVED HOLDER, .code = 2, .format = CLI_FORMAT_YAML, .text = "state: \"blocked\"" },
@@ -129,7 +129,7 @@ TEST(a_dry_run_prints_the_moves, .rows = ARRAY_LEN(runs))
 {
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
         const struct reclaim_name name = { runs[_i].ns, runs[_i].name };
-        struct reclaim_command c = { .selection = { runs[_i].ns, &name, name.name != NULL,
+        struct reclaim_command c = { .selection = { runs[_i].ns, &name, name.name != nullptr,
                                              { .scope = runs[_i].scope } },
                 .is_dry_run = true };
         struct cli_output out = { .buf = &text, .format = runs[_i].format };
@@ -207,7 +207,7 @@ TEST(only_an_ip_that_the_service_has_and_no_other_host_uses_is_a_success, .rows 
         fixture_add_yaml(&now, answers[_i].objects);
         snapshot_seal(&now);
         ck_assert_int_eq(model_init(&m, &s), 0);
-        ck_assert_int_eq(reclaim_job_init(&job, &m, &all, NULL), 0);
+        ck_assert_int_eq(reclaim_job_init(&job, &m, &all, nullptr), 0);
         reclaim_job_set_time(&job, taken_s);
         job.tasks[0].is_open = true;
         ck_assert_int_eq(reclaim_job_read_services(&job, &now) != 0, answers[_i].is_open);

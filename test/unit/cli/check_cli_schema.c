@@ -28,15 +28,15 @@
 #define BGP(kind, spec)  OBJECT_HEADER(kind) "spec: {" spec "}\n"
 
 static const struct {
-        /* message is the text after "KIND NAME would be rejected: ", or NULL if the object is accepted. */
+        /* message is the text after "KIND NAME would be rejected: ", or nullptr if the object is accepted. */
         const char *text, *message;
 } cases[] = {
-        { POOL(""), NULL },
-        { L2ADV(""), NULL },
-        { OBJECT_HEADER("L2Advertisement"), NULL },
-        { "apiVersion: v1\nkind: List\nitems:\n- {apiVersion: v1, kind: Secret, data: 5}\n", NULL },
-        { "apiVersion: metallb.io/v1beta1\nkind: ServiceBGPStatus\nspec: 5\n", NULL },
-        { POOL(", autoAssign: null"), NULL },
+        { POOL(""), nullptr },
+        { L2ADV(""), nullptr },
+        { OBJECT_HEADER("L2Advertisement"), nullptr },
+        { "apiVersion: v1\nkind: List\nitems:\n- {apiVersion: v1, kind: Secret, data: 5}\n", nullptr },
+        { "apiVersion: metallb.io/v1beta1\nkind: ServiceBGPStatus\nspec: 5\n", nullptr },
+        { POOL(", autoAssign: null"), nullptr },
         { L2ADV("ipAddressPool: [x]"), "unknown field spec.ipAddressPool (ipAddressPools?)" },
         { POOL(", autoasign: false"), "unknown field spec.autoasign (autoAssign?)" },
         { POOL(", nothingLikeIt: false"), "unknown field spec.nothingLikeIt" },
@@ -64,23 +64,24 @@ static const struct {
         { "kind: IPAddressPool\nmetadata: {name: a}\n", "its apiVersion must be metallb.io/v1beta1" },
         { "apiVersion: metalb.io/v1beta1\nkind: BGPPeer\nmetadata: {name: a}\n",
                 "its apiVersion must be metallb.io/v1beta2" },
-        { PEER_OF("projectcalico.org/v3"), NULL },
-        { PEER_OF("crd.projectcalico.org/v1"), NULL },
-        { PEER_OF("cilium.io/v2"), NULL },
-        { PEER_OF("a-group-that-is-longer-than-any-misspelled-one.example/v1"), NULL },
+        { PEER_OF("projectcalico.org/v3"), nullptr },
+        { PEER_OF("crd.projectcalico.org/v1"), nullptr },
+        { PEER_OF("cilium.io/v2"), nullptr },
+        { PEER_OF("a-group-that-is-longer-than-any-misspelled-one.example/v1"), nullptr },
         { PEER_OF("v1beta2"), NEEDS_V1BETA2 },
         { PEER_OF("/v1beta2"), NEEDS_V1BETA2 },
         { PEER_OF("metallb.io"), NEEDS_V1BETA2 },
         { PEER_OF("metlalb.io/v1beta2"), NEEDS_V1BETA2 },
         { PEER_OF("MetalLB.io/v1beta2"), NEEDS_V1BETA2 },
         { PEER_OF("metallb.universe.tf/v1beta2"), NEEDS_V1BETA2 },
-        { "apiVersion: frrk8s.metallb.io/v1beta1\nkind: FRRConfiguration\nmetadata: {name: a}\n", NULL },
-        { "apiVersion: serving.knative.dev/v1\nkind: Service\nmetadata: {name: a}\nsops: {mac: x}\n", NULL },
+        { "apiVersion: frrk8s.metallb.io/v1beta1\nkind: FRRConfiguration\nmetadata: {name: a}\n", nullptr },
+        { "apiVersion: serving.knative.dev/v1\nkind: Service\nmetadata: {name: a}\nsops: {mac: x}\n",
+                nullptr },
         { NAMESPACE("labels: {team: a}") "spec: {finalizers: [kubernetes]}\nstatus: {phase: Active}\n",
-                NULL },
+                nullptr },
         { NAMESPACE("labels: {team: 1}"), "metadata.labels.team must be a string: put it in quotes" },
         { NAMESPACE("team: a"), "unknown field metadata.team" },
-        { "apiVersion: example.com/v1\nkind: Namespace\nmetadata: {name: a, team: a}\n", NULL },
+        { "apiVersion: example.com/v1\nkind: Namespace\nmetadata: {name: a, team: a}\n", nullptr },
         { OBJECT_HEADER("IPAdressPool"), "unknown kind (IPAddressPool?)" },
         { BGP("BGPPeer", "myASN: 1, vrf: red"),
                 "spec.vrf does not exist in v1beta1: set apiVersion to metallb.io/v1beta2" },
@@ -101,18 +102,18 @@ static const struct {
         { METADATA("generateName: a, selfLink: /a, uid: b, resourceVersion: '1', generation: 1, "
                    "creationTimestamp: 2024-01-01T00:00:00Z, deletionTimestamp: null, "
                    "deletionGracePeriodSeconds: 0, finalizers: [a/b]"),
-                NULL },
+                nullptr },
         { METADATA("managedFields: [{manager: a, operation: Update, apiVersion: v1, time: a, "
                    "fieldsType: FieldsV1, fieldsV1: {'f:spec': {.: {}}}, subresource: status}]"),
-                NULL },
+                nullptr },
         { METADATA("ownerReferences: [{" OWNER ", uid: c, controller: true, blockOwnerDeletion: true}]"),
-                NULL },
+                nullptr },
         { METADATA("ownerReferences: [{" OWNER "}]"), "metadata.ownerReferences.uid is missing" },
-        { METADATA("labels: {example.com/a: B_1, c: ''}, annotations: {Example.com/a: two words}"), NULL },
+        { METADATA("labels: {example.com/a: B_1, c: ''}, annotations: {Example.com/a: two words}"), nullptr },
         { METADATA("labels: {Example.com/a: b}"), "metadata.labels.Example.com/a" INVALID_KEY },
         { METADATA("annotations: {two words: b}"), "metadata.annotations.two words" INVALID_KEY },
         { METADATA("labels: {a: two words}"), "metadata.labels.a: the value must have " LABEL_RULE },
-        { L2ADV("nodeSelectors: [{matchLabels: {a: two words}}]"), NULL }, /* The decoder rejects it. */
+        { L2ADV("nodeSelectors: [{matchLabels: {a: two words}}]"), nullptr }, /* The decoder rejects it. */
         { L2ADV("interfaces: [null]"), "spec.interfaces has an empty item: remove it" },
 };
 
@@ -126,9 +127,9 @@ static int check_tree(const cJSON *tree, struct err *e)
 
 static int check(const char *text, struct err *e)
 {
-        CLEANUP(json_deletep) cJSON *tree = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
 
-        ck_assert_int_eq(yaml_parse_all(&tree, text, strlen(text), NULL), 0);
+        ck_assert_int_eq(yaml_parse_all(&tree, text, strlen(text), nullptr), 0);
         return check_tree(tree, e);
 }
 
@@ -235,7 +236,7 @@ static cJSON *sample(const cJSON *schema)
 
 TEST(every_crd_field_is_accepted)
 {
-        CLEANUP(json_deletep) cJSON *docs = NULL;
+        CLEANUP(json_deletep) cJSON *docs = nullptr;
         const cJSON *doc, *version;
         size_t n = 0;
 

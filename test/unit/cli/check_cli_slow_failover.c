@@ -13,9 +13,9 @@
 
 /* n1 is elected, and is the owner unless a row names another. */
 static const struct output_case why_cases[] = {
-        { OUTPUT_WHY, SLOW("1"), NOTE("1"), NULL, .argument = "web" },
-        { OUTPUT_WHY, SLOW("1") L2STATUS("n2"), NOTE("1"), NULL, .argument = "web" },
-        { OUTPUT_WHY, SLOW("2") L2STATUS("n2"), NOTE("2"), NULL, .argument = "web" },
+        { OUTPUT_WHY, SLOW("1"), NOTE("1"), nullptr, .argument = "web" },
+        { OUTPUT_WHY, SLOW("1") L2STATUS("n2"), NOTE("1"), nullptr, .argument = "web" },
+        { OUTPUT_WHY, SLOW("2") L2STATUS("n2"), NOTE("2"), nullptr, .argument = "web" },
         { OUTPUT_WHY, SLOW("2"), "is announced by n1", ANY_NOTE, .argument = "web" },
         { OUTPUT_WHY, SLOW_UNTIL("1", "1800000000"), "is announced by n1", ANY_NOTE, .argument = "web" },
 };
@@ -52,9 +52,9 @@ TEST(speakers_names_each_running_node_that_has_paused, .rows = ARRAY_LEN(speaker
         fixture_build(&s, speakers_cases[_i].objects);
         ck_assert_int_eq(model_init(&m, &s), 0);
         out.arena = m.arena;
-        ck_assert_int_eq(cli_cmd_speakers(&out, &m, NULL), 0);
+        ck_assert_int_eq(cli_cmd_speakers(&out, &m, nullptr), 0);
         ck_assert_msg(
-                (strstr(buf_str(&text), speakers_cases[_i].text) != NULL) == speakers_cases[_i].is_shown,
+                (strstr(buf_str(&text), speakers_cases[_i].text) != nullptr) == speakers_cases[_i].is_shown,
                 "%s", buf_str(&text));
         model_fini(&m);
         snapshot_fini(&s);

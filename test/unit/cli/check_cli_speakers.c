@@ -42,7 +42,7 @@ TEST(speakers_table_shows_membership, .rows = ARRAY_LEN(cases))
         fixture_build(&s, cases[_i].objects);
         ck_assert_int_eq(model_init(&m, &s), 0);
         p.arena = m.arena;
-        ck_assert_int_eq(cli_cmd_speakers(&p, &m, NULL), 0);
+        ck_assert_int_eq(cli_cmd_speakers(&p, &m, nullptr), 0);
         ck_assert_msg(strstr(buf_str(&out), cases[_i].expected), "%s:\n%s", cases[_i].name, buf_str(&out));
         model_fini(&m);
         snapshot_fini(&s);

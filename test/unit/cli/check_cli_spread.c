@@ -72,7 +72,7 @@ static int run_why(struct buf *out, const struct snapshot *s, int i)
         if (r < 0)
                 return r;
         p.arena = m.arena;
-        r = cli_cmd_why(&p, &m, "shop", "web", NULL);
+        r = cli_cmd_why(&p, &m, "shop", "web", nullptr);
         model_fini(&m);
         return r;
 }

@@ -83,7 +83,7 @@ TEST(who_names_the_services_that_had_the_ip, .rows = 2)
                                 "LoadBalancer", "10.0.0.1", ", loadBalancer: {ingress: [{ip: 10.0.0.1}]}"));
         ck_assert_int_eq(model_init(&m, &s), 0);
         p.arena = m.arena;
-        ck_assert_int_eq(cli_cmd_who(&p, &m, "10.0.0.1", NULL), 0);
+        ck_assert_int_eq(cli_cmd_who(&p, &m, "10.0.0.1", nullptr), 0);
         if (_i)
                 ck_assert_msg(strstr(buf_str(&out), "\"formerIPOf\": [\n        \"a/had\"\n    ]"), "%s",
                         buf_str(&out));
@@ -108,7 +108,7 @@ TEST(who_gives_the_time_and_the_cause_of_a_loss, .rows = 2)
                         "10.0.0.1 (taken away by the configuration at 2027-01-02T03:04:05Z)", ""));
         ck_assert_int_eq(model_init(&m, &s), 0);
         p.arena = m.arena;
-        ck_assert_int_eq(cli_cmd_who(&p, &m, "10.0.0.1", NULL), 0);
+        ck_assert_int_eq(cli_cmd_who(&p, &m, "10.0.0.1", nullptr), 0);
         ck_assert_msg(strstr(buf_str(&out), want), "%s", buf_str(&out));
         model_fini(&m);
         snapshot_fini(&s);
@@ -124,7 +124,7 @@ TEST(who_describes_the_given_ip, .rows = ARRAY_LEN(cases))
         fixture_build(&s, cases[_i].objects);
         ck_assert_int_eq(model_init(&m, &s), 0);
         p.arena = m.arena;
-        ck_assert_int_eq(cli_cmd_who(&p, &m, cases[_i].ip, NULL), 0);
+        ck_assert_int_eq(cli_cmd_who(&p, &m, cases[_i].ip, nullptr), 0);
         ck_assert_msg(strncmp(buf_str(&out), cases[_i].lines, strlen(cases[_i].lines)) == 0, "%s:\n%s",
                 cases[_i].name, buf_str(&out));
         model_fini(&m);

@@ -90,12 +90,12 @@ static const char base_speakers[] =
 
 static inline void fixture_add_yaml(struct snapshot *s, const char *yaml)
 {
-        CLEANUP(json_deletep) cJSON *tree = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
         struct err e = { 0 };
         int r = yaml_parse_all(&tree, yaml, strlen(yaml), &e);
 
         ck_assert_msg(r == 0, "%s", e.text);
-        ck_assert_int_eq(snapshot_add_json(s, tree, NULL), 0);
+        ck_assert_int_eq(snapshot_add_json(s, tree, nullptr), 0);
 }
 
 /* Builds the fixture cluster. Each object in @objects is added, or replaces the object of the same name. */

@@ -15,7 +15,8 @@ enum output_command { OUTPUT_WHY, OUTPUT_STATUS, OUTPUT_CHECK, OUTPUT_POOLS, OUT
 struct output_case {
         enum output_command command;
         const char *objects; /* For fixture_build(). */
-        const char *has, *lacks; /* Texts that the output must and must not contain. NULL is not checked. */
+        /* Texts that the output must and must not contain. nullptr is not checked. */
+        const char *has, *lacks;
         const char *argument; /* The name of a Service for `why`, the files for `plan`, and otherwise -n. */
         enum cli_format format;
         void (*adjust)(struct snapshot *s); /* Optional. Changes the snapshot before the command runs. */
@@ -27,7 +28,7 @@ static inline int output_run_plan(struct cli_output *out, const struct snapshot 
         int r;
 
         fixture_add_yaml(&files, yaml);
-        r = cli_cmd_plan(out, s, &files, false, out->format, NULL);
+        r = cli_cmd_plan(out, s, &files, false, out->format, nullptr);
         snapshot_fini(&files);
         return r;
 }
@@ -35,10 +36,10 @@ static inline int output_run_plan(struct cli_output *out, const struct snapshot 
 static inline int output_run(struct cli_output *out, struct model *m, const struct output_case *c)
 {
         switch (c->command) {
-        case OUTPUT_WHY: return cli_cmd_why(out, m, "shop", c->argument, NULL);
-        case OUTPUT_STATUS: return cli_cmd_status(out, m, c->format, NULL);
-        case OUTPUT_CHECK: return cli_cmd_check(out, m, NULL, NULL);
-        case OUTPUT_POOLS: return cli_cmd_pools(out, m, NULL);
+        case OUTPUT_WHY: return cli_cmd_why(out, m, "shop", c->argument, nullptr);
+        case OUTPUT_STATUS: return cli_cmd_status(out, m, c->format, nullptr);
+        case OUTPUT_CHECK: return cli_cmd_check(out, m, nullptr, nullptr);
+        case OUTPUT_POOLS: return cli_cmd_pools(out, m, nullptr);
         default: return output_run_plan(out, m->snap, c->argument);
         }
 }

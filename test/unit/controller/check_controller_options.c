@@ -10,7 +10,7 @@
 static char *no_env(const char *name)
 {
         (void)name;
-        return NULL;
+        return nullptr;
 }
 
 static char *pod_env(const char *name)
@@ -23,7 +23,7 @@ static char *pod_env(const char *name)
                 return secret;
         if (strcmp(name, "METALLB_DEPLOYMENT") == 0)
                 return deployment;
-        return strcmp(name, "METALLB_POD_NAME") == 0 ? pod : NULL;
+        return strcmp(name, "METALLB_POD_NAME") == 0 ? pod : nullptr;
 }
 
 /* Splits @line at spaces and parses it. The strings in @o point into @store. */
@@ -180,7 +180,7 @@ TEST(plain_metrics_flag_and_port_imply_each_other, .rows = ARRAY_LEN(port_cases)
         struct flags_result found;
         char store[1024];
 
-        ck_assert_int_eq(parse(&o, &found, store, port_cases[_i].line, no_env, NULL), 0);
+        ck_assert_int_eq(parse(&o, &found, store, port_cases[_i].line, no_env, nullptr), 0);
         ck_assert_int_eq(o.port, port_cases[_i].port);
         ck_assert_int_eq(o.metrics_plain, port_cases[_i].plain);
 }

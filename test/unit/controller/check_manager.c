@@ -28,7 +28,7 @@ static bool are_assigned(void *ctx)
 {
         const struct controller_fixture *s = ctx;
 
-        return fake_cluster_requests(s->api, NULL, "services/status") + s->n_before >= s->want &&
+        return fake_cluster_requests(s->api, nullptr, "services/status") + s->n_before >= s->want &&
                 n_assigned(s) >= s->want;
 }
 
@@ -62,7 +62,7 @@ static void assert_metric(const struct controller_fixture *s, const char *line)
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
 
         metrics_print(s->m, &text);
-        ck_assert_msg(strstr(buf_str(&text), line) != NULL, "no %s", line);
+        ck_assert_msg(strstr(buf_str(&text), line) != nullptr, "no %s", line);
 }
 
 static void settle(struct controller_fixture *s)
@@ -134,7 +134,7 @@ TEST(writes_each_service_once)
         controller_fixture_wait_idle(&s);
         assert_ips_unique(&s);
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", "services/status"), 200);
-        ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", NULL), 0);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", nullptr), 0);
         ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.0");
         ck_assert_str_eq(service_ip(&s, "s1"), "10.0.0.2"); /* 10.0.0.1 belongs to a node. */
         ck_assert_str_eq(condition_field(fake_cluster_get(s.api, "services", "d", "s0"),
@@ -182,7 +182,7 @@ TEST(no_writes_before_caches_sync, .rows = 4)
         controller_fixture_start(&s);
         fake_run_for(&s.loop, 300);
         ck_assert(!controller_fixture_is_idle(&s));
-        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", NULL), 0);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", nullptr), 0);
         fake_cluster_release(s.api);
         wait_for_assigned(&s, 1);
         controller_fixture_fini(&s);
@@ -500,19 +500,19 @@ static const struct {
         int fault, n;
         const char *method, *resource, *contains;
 } api_failure_cases[] = {
-        { "nothing", 0, 0, NULL, NULL, NULL },
-        { "first answers cut", FAKE_CLUSTER_RESET, 6, NULL, NULL, NULL },
-        { "writes cut", FAKE_CLUSTER_RESET, 4, "PATCH", "services", NULL },
-        { "answers to writes lost", FAKE_CLUSTER_LOSE_RESPONSE, 4, "PATCH", "services", NULL },
-        { "overloaded", 429, 3, "PATCH", NULL, NULL },
-        { "unavailable", 503, 6, NULL, NULL, NULL },
-        { "internal errors", 500, 20, "PATCH", "services", NULL },
-        { "made-up conflicts", 409, 4, "PATCH", "services", NULL },
-        { "may not patch", 403, 10000, "PATCH", NULL, NULL },
+        { "nothing", 0, 0, nullptr, nullptr, nullptr },
+        { "first answers cut", FAKE_CLUSTER_RESET, 6, nullptr, nullptr, nullptr },
+        { "writes cut", FAKE_CLUSTER_RESET, 4, "PATCH", "services", nullptr },
+        { "answers to writes lost", FAKE_CLUSTER_LOSE_RESPONSE, 4, "PATCH", "services", nullptr },
+        { "overloaded", 429, 3, "PATCH", nullptr, nullptr },
+        { "unavailable", 503, 6, nullptr, nullptr, nullptr },
+        { "internal errors", 500, 20, "PATCH", "services", nullptr },
+        { "made-up conflicts", 409, 4, "PATCH", "services", nullptr },
+        { "may not patch", 403, 10000, "PATCH", nullptr, nullptr },
         { "may not watch nodes", 403, 10000, "GET", "nodes", "watch=" },
-        { "watches fail", 500, 6, "GET", NULL, "watch=" },
-        { "history is gone", 410, 6, "GET", NULL, "watch=" },
-        { "lists fail", 503, 3, "GET", "services", NULL },
+        { "watches fail", 500, 6, "GET", nullptr, "watch=" },
+        { "history is gone", 410, 6, "GET", nullptr, "watch=" },
+        { "lists fail", 503, 3, "GET", "services", nullptr },
 };
 
 static bool do_pools_count_40(void *ctx)
@@ -549,10 +549,11 @@ TEST(converges_despite_api_failures, .rows = ARRAY_LEN(api_failure_cases))
         /* Once everything is up to date, there must be no further writes. */
         ck_assert(fake_run_until(&s.loop, do_pools_count_40, &s));
         fake_run_for(&s.loop, 1300);
-        writes = fake_cluster_requests(s.api, "PATCH", NULL) + fake_cluster_requests(s.api, "PUT", NULL);
+        writes =
+                fake_cluster_requests(s.api, "PATCH", nullptr) + fake_cluster_requests(s.api, "PUT", nullptr);
         fake_run_for(&s.loop, 200);
         ck_assert_uint_eq(
-                fake_cluster_requests(s.api, "PATCH", NULL) + fake_cluster_requests(s.api, "PUT", NULL),
+                fake_cluster_requests(s.api, "PATCH", nullptr) + fake_cluster_requests(s.api, "PUT", nullptr),
                 writes);
         controller_fixture_fini(&s);
 }
@@ -610,7 +611,7 @@ TEST(backs_off_when_status_is_reverted)
         fake_run_for(&s.loop, 2500);
         ck_assert_msg(s.reverts <= 6, "%u writes", s.reverts);
         ck_assert_uint_ge(fake_cluster_count(s.api, "events"), 1);
-        fake_cluster_set_mutator(s.api, NULL, NULL); /* The other client stops. */
+        fake_cluster_set_mutator(s.api, nullptr, nullptr); /* The other client stops. */
         s.want_name = "s0";
         ck_assert(fake_run_until(&s.loop, controller_fixture_has_ip, &s));
         controller_fixture_fini(&s);
@@ -685,7 +686,7 @@ static bool pool_is_reported_invalid(void *ctx)
 
 static struct series *gauge(const struct controller_fixture *s, const char *name)
 {
-        return metrics_series(metrics_family(s->m, METRIC_GAUGE, name, "", NULL, NULL, 0), NULL);
+        return metrics_series(metrics_family(s->m, METRIC_GAUGE, name, "", nullptr, nullptr, 0), nullptr);
 }
 
 static const int bad_service_faults[] = { 422, 409, 500 };
@@ -749,7 +750,7 @@ TEST(rejected_service_does_not_affect_others, .rows = ARRAY_LEN(bad_service_faul
         wait_for_assigned(&s, 20);
         fake_run_for(&s.loop, 1500);
         ck_assert_uint_le(fake_cluster_requests(s.api, "PATCH", "services/status"), 20 + 12);
-        ck_assert(manager_is_ready(s.r, NULL));
+        ck_assert(manager_is_ready(s.r, nullptr));
         s.faults_left = 0;
         s.want_name = "bad";
         ck_assert(fake_run_until(&s.loop, controller_fixture_has_ip, &s));

@@ -61,11 +61,11 @@ TEST(status_that_is_restored_after_the_assignment_is_accepted)
         struct controller_fixture s;
 
         start(&s);
-        put(&s, "a", "", NULL);
+        put(&s, "a", "", nullptr);
         fake_run_for(&s.loop, 100);
         ck_assert_str_eq(record_of(&s, "a"), "10.0.1.0");
         put(&s, "a", RECORD("10.0.1.0"), "10.0.1.7");
-        put(&s, "b", "", NULL);
+        put(&s, "b", "", nullptr);
         fake_run_for(&s.loop, 100);
         ck_assert_str_eq(service_ip(&s, "a"), "10.0.1.7");
         ck_assert_str_eq(record_of(&s, "a"), "10.0.1.7");
@@ -78,10 +78,10 @@ TEST(service_whose_ip_is_taken_is_served_after_the_restore)
         struct controller_fixture s;
 
         start(&s);
-        put(&s, "first", "", NULL);
-        put(&s, "a", RECORD("10.0.1.0"), NULL);
+        put(&s, "first", "", nullptr);
+        put(&s, "a", RECORD("10.0.1.0"), nullptr);
         fake_run_for(&s.loop, 2000);
-        put(&s, "b", RECORD("10.0.1.1"), NULL);
+        put(&s, "b", RECORD("10.0.1.1"), nullptr);
         fake_run_for(&s.loop, 3200);
         ck_assert_str_eq(service_ip(&s, "b"), "10.0.1.1");
         ck_assert_str_eq(service_ip(&s, "a"), "10.0.1.254");
@@ -93,9 +93,9 @@ TEST(request_and_record_come_first_at_startup)
         struct controller_fixture s;
 
         controller_fixture_init_with_pool(&s, "10.0.1.0/24");
-        put(&s, "a", "", NULL);
-        put(&s, "b", RECORD("10.0.1.1"), NULL);
-        put(&s, "c", "\"metallb.io/loadBalancerIPs\":\"10.0.1.0\"", NULL);
+        put(&s, "a", "", nullptr);
+        put(&s, "b", RECORD("10.0.1.1"), nullptr);
+        put(&s, "c", "\"metallb.io/loadBalancerIPs\":\"10.0.1.0\"", nullptr);
         controller_fixture_start(&s);
         controller_fixture_wait_idle(&s);
         ck_assert_str_eq(service_ip(&s, "c"), "10.0.1.0");
@@ -129,7 +129,7 @@ TEST(existing_services_get_the_record_at_a_pace)
                 (void)snprintf(name, sizeof(name), "s%u", i);
                 set_record(&s, name, "");
         }
-        put(&s, "new", "", NULL);
+        put(&s, "new", "", nullptr);
         fake_run_for(&s.loop, 200);
         ck_assert_str_eq(record_of(&s, "new"), "10.0.1.60");
         ck_assert_uint_lt(count_records(&s, N), N / 3);
@@ -144,10 +144,10 @@ TEST(client_that_removes_only_the_record_wins, .rows = 2)
         struct controller_fixture s;
 
         start(&s);
-        put(&s, "a", "", NULL);
+        put(&s, "a", "", nullptr);
         while (!*record_of(&s, "a"))
                 fake_run_for(&s.loop, _i ? 1000 : 1);
-        set_record(&s, "a", NULL);
+        set_record(&s, "a", nullptr);
         fake_run_for(&s.loop, 5000);
         ck_assert_str_eq(record_of(&s, "a"), "");
         controller_fixture_restart(&s);
@@ -179,7 +179,7 @@ TEST(client_that_keeps_reverting_the_record_causes_no_loop)
         unsigned n_reverts = 0;
 
         start(&s);
-        put(&s, "a", "", NULL);
+        put(&s, "a", "", nullptr);
         for (int i = 0; i < 300; i++) {
                 fake_run_for(&s.loop, 100);
                 ck_assert_str_eq(service_ip(&s, "a"), "10.0.1.0");
@@ -202,11 +202,11 @@ TEST(policy_that_forbids_the_record_costs_no_ip)
         struct controller_fixture s;
 
         start(&s);
-        fake_cluster_set_fault(s.api, reject_record, NULL);
-        put(&s, "a", "", NULL);
+        fake_cluster_set_fault(s.api, reject_record, nullptr);
+        put(&s, "a", "", nullptr);
         fake_run_for(&s.loop, 4000);
         ck_assert_str_eq(service_ip(&s, "a"), "10.0.1.0");
-        fake_cluster_set_fault(s.api, NULL, NULL);
+        fake_cluster_set_fault(s.api, nullptr, nullptr);
         fake_run_for(&s.loop, 10000);
         ck_assert_str_eq(record_of(&s, "a"), "10.0.1.0");
         controller_fixture_fini(&s);

@@ -61,8 +61,8 @@ static double oversized(const struct controller_fixture *s)
 {
         return series_value(
                 metrics_series(metrics_family(s->m, METRIC_GAUGE, "metallb_controller_services_oversized", "",
-                                       NULL, NULL, 0),
-                        NULL));
+                                       nullptr, nullptr, 0),
+                        nullptr));
 }
 
 TEST(ip_of_an_unwieldy_service_is_never_free, .rows = 4)
@@ -111,7 +111,7 @@ TEST(ip_in_any_form_is_never_free, .rows = ARRAY_LEN(holders))
         struct controller_fixture s;
 
         controller_fixture_init_with_pool(&s, "10.0.0.8/31");
-        fake_cluster_set_fault(s.api, reject_holder, NULL);
+        fake_cluster_set_fault(s.api, reject_holder, nullptr);
         put(&s, "holder", "", holders[_i].spec, holders[_i].status);
         put(&s, "other", "", LB, "");
         controller_fixture_start(&s);
@@ -206,7 +206,7 @@ TEST(large_services_leave_requests_to_others)
 
         add_long_annotation(&meta, "example.com/note", 140000);
         controller_fixture_init_with_pool(&s, "10.0.1.0/24");
-        fake_cluster_set_fault(s.api, delay_large, NULL);
+        fake_cluster_set_fault(s.api, delay_large, nullptr);
         for (int i = 0; i < 30; i++) {
                 (void)snprintf(name, sizeof(name), "large%d", i);
                 put(&s, name, meta.p, LB, "");
@@ -214,7 +214,7 @@ TEST(large_services_leave_requests_to_others)
         put(&s, "other", "", LB, "");
         controller_fixture_start(&s);
         wait_for_ip(&s, "other", "10.0.1.30");
-        fake_cluster_set_fault(s.api, NULL, NULL);
+        fake_cluster_set_fault(s.api, nullptr, nullptr);
         fake_cluster_release(s.api);
         s.want_name = "large29";
         ck_assert(fake_run_until(&s.loop, controller_fixture_has_ip, &s));
@@ -234,7 +234,7 @@ TEST(long_response_to_a_write_is_a_success)
         wait_for_ip(&s, "large", "10.0.0.8");
         controller_fixture_wait_idle(&s);
         writes = metrics_family(
-                s.m, METRIC_COUNTER, "metallb_controller_status_writes_total", "", NULL, NULL, 0);
+                s.m, METRIC_COUNTER, "metallb_controller_status_writes_total", "", nullptr, nullptr, 0);
         ck_assert_double_gt(series_value(metrics_with(writes, "services", "done")), 0);
         controller_fixture_fini(&s);
 }
@@ -256,7 +256,7 @@ static const struct {
 TEST(memory_depends_on_what_is_used, .rows = ARRAY_LEN(sizes))
 {
         CLEANUP(buf_fini) struct buf meta = BUF_INIT, spec = BUF_INIT;
-        CLEANUP(object_freep) struct object *o = NULL;
+        CLEANUP(object_freep) struct object *o = nullptr;
 
         add_labels(&meta, 5000, 63);
         add_long_annotation(&meta, "metallb.io/x", 100000);
@@ -266,7 +266,7 @@ TEST(memory_depends_on_what_is_used, .rows = ARRAY_LEN(sizes))
         for (int i = 0; i < sizes[_i].n_external_ips; i++)
                 buf_adds(&spec, i == 0 ? "],'externalIPs':['1.2.3.4'" : ",'1.2.3.4'");
         buf_addc(&spec, ']');
-        o = object_make(sizes[_i].decode, &(struct object_text){ "d", "s", 0, meta.p + 1, spec.p, NULL });
+        o = object_make(sizes[_i].decode, &(struct object_text){ "d", "s", 0, meta.p + 1, spec.p, nullptr });
         ck_assert_uint_le(arena_used(o->arena), sizes[_i].max_bytes);
 }
 

@@ -96,7 +96,7 @@ static const char *annotation_of(const struct controller_fixture *s, const char 
 TEST(services_keep_ips_after_migration, .rows = ARRAY_LEN(metallb_versions))
 {
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
-        CLEANUP(freep) char *first = NULL;
+        CLEANUP(freep) char *first = nullptr;
         unsigned writes;
         struct controller_fixture s;
 

@@ -70,8 +70,8 @@ static void add_endpointslice(struct buf *b, unsigned i)
 static void reply_list(struct fake_conn *c, const char *target)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
-        bool services = strstr(target, "/services?") != NULL,
-             endpointslices = strstr(target, "endpointslices") != NULL;
+        bool services = strstr(target, "/services?") != nullptr,
+             endpointslices = strstr(target, "endpointslices") != nullptr;
 
         w.n_lists++;
         buf_addf(&b, "{\"kind\":\"List\",\"metadata\":{\"resourceVersion\":\"%u\"},\"items\":[", w.version);
@@ -161,7 +161,7 @@ static void on_closed(void *ctx)
 static void fixture_open(void)
 {
         const struct dataplane_conf dataplane_conf = {
-                .reg = NULL, .node = "n1", .on_event = on_dataplane_event
+                .reg = nullptr, .node = "n1", .on_event = on_dataplane_event
         };
         struct control_announcer announcer;
         struct err e = { 0 };
@@ -170,8 +170,8 @@ static void fixture_open(void)
         ck_assert_int_eq(uv_loop_init(&w.loop), 0);
         w.reg = metrics_new();
         w.version = 1;
-        w.api = fake_http_new(&w.loop, serve, NULL);
-        w.kube = connect_kube(&w.loop, fake_http_url(w.api), NULL, w.reg);
+        w.api = fake_http_new(&w.loop, serve, nullptr);
+        w.kube = connect_kube(&w.loop, fake_http_url(w.api), nullptr, w.reg);
         ck_assert_msg(dataplane_new(&w.dataplane, &w.loop, &dataplane_conf, &e) == 0, "%s", e.text);
         w.l2 = l2control_new(&(struct l2control_conf){ .state_file_path = "", .publish = publish });
         announcer = l2control_announcer(w.l2);
@@ -196,10 +196,10 @@ static bool two_closed(void *ctx)
 
 static void fixture_close(void)
 {
-        control_close(TAKE(w.control), on_closed, NULL);
-        dataplane_close(w.dataplane, on_closed, NULL);
-        ck_assert(fake_run_until(&w.loop, two_closed, NULL));
-        kube_close(w.kube, on_closed, NULL);
+        control_close(TAKE(w.control), on_closed, nullptr);
+        dataplane_close(w.dataplane, on_closed, nullptr);
+        ck_assert(fake_run_until(&w.loop, two_closed, nullptr));
+        kube_close(w.kube, on_closed, nullptr);
         fake_http_close(w.api);
         fake_finish_loop(&w.loop);
         l2control_free(w.l2);
@@ -215,7 +215,7 @@ static bool all_is_desired(void *ctx)
 /* The lists take 3 s under TSan, which is too close to the timeout of one wait. */
 static void wait_for_lists(void)
 {
-        for (int waits = 1; !fake_run_until(&w.loop, all_is_desired, NULL); waits++)
+        for (int waits = 1; !fake_run_until(&w.loop, all_is_desired, nullptr); waits++)
                 ck_assert_msg(waits < 4, "the lists are not complete");
 }
 
@@ -297,9 +297,9 @@ TEST(every_arp_request_is_answered_during_relist)
         fixture_open();
         wait_for_lists();
         /* Wait until the sockets and filters are set up. */
-        ck_assert(fake_run_until(&w.loop, first_answer, NULL));
+        ck_assert(fake_run_until(&w.loop, first_answer, nullptr));
         memset(p.answered, 0, sizeof(p.answered));
-        ck_assert_int_eq(uv_thread_create(&p.thread, client_main, NULL), 0);
+        ck_assert_int_eq(uv_thread_create(&p.thread, client_main, nullptr), 0);
         for (int round = 0; round < 3; round++) {
                 unsigned lists = w.n_lists;
 

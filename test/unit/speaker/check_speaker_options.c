@@ -10,7 +10,7 @@
 static char *no_env(const char *name)
 {
         (void)name;
-        return NULL;
+        return nullptr;
 }
 
 static char *pod_env(const char *name)
@@ -26,7 +26,7 @@ static char *pod_env(const char *name)
         for (size_t i = 0; i < ARRAY_LEN(vars); i++)
                 if (strcmp(name, vars[i].name) == 0)
                         return vars[i].value;
-        return NULL;
+        return nullptr;
 }
 
 /* Splits @line at spaces and parses the result. The parsed strings point into @store. */
@@ -129,7 +129,7 @@ static char *node_env(const char *name)
 {
         static char node[] = "n1";
 
-        return strcmp(name, "METALLB_NODE_NAME") == 0 ? node : NULL;
+        return strcmp(name, "METALLB_NODE_NAME") == 0 ? node : nullptr;
 }
 
 static const struct {
@@ -230,7 +230,7 @@ TEST(command_lines_are_parsed_and_validated, .rows = ARRAY_LEN(command_lines))
 }
 
 static const struct {
-        /* The last two are NULL if the settings must be rejected. */
+        /* The last two are nullptr if the settings must be rejected. */
         const char *bind, *host, *listens, *advertised;
 } memberlist_cases[] = {
         { "192.0.2.1", "", "192.0.2.1", "192.0.2.1" },
@@ -238,9 +238,9 @@ static const struct {
         { "0.0.0.0", "192.0.2.9", "0.0.0.0", "192.0.2.9" },
         { "::", "2001:db8::9", "::", "2001:db8::9" },
         { "::", "192.0.2.9", "0.0.0.0", "192.0.2.9" },
-        { "0.0.0.0", "", NULL, NULL },
-        { "::", "localhost", NULL, NULL },
-        { "eth0", "192.0.2.9", NULL, NULL },
+        { "0.0.0.0", "", nullptr, nullptr },
+        { "::", "localhost", nullptr, nullptr },
+        { "eth0", "192.0.2.9", nullptr, nullptr },
 };
 
 TEST(memberlist_bind_and_advertise_addresses, .rows = ARRAY_LEN(memberlist_cases))
@@ -253,7 +253,7 @@ TEST(memberlist_bind_and_advertise_addresses, .rows = ARRAY_LEN(memberlist_cases
         struct ip bind, at;
 
         ck_assert_int_eq(speaker_options_memberlist_addrs(&bind, &at, &o, &e), listens ? 0 : -EINVAL);
-        ck_assert_int_eq(e.text[0] == '\0', listens != NULL);
+        ck_assert_int_eq(e.text[0] == '\0', listens != nullptr);
         if (!listens)
                 return;
         ck_assert_str_eq(ip_format(&bind, text), listens);
@@ -273,7 +273,7 @@ TEST(usage_names_every_flag)
         flags_usage(&out, &speaker_flags, "speaker");
         ck_assert(buf_ok(&out));
         for (size_t i = 0; i < speaker_flags.n_defs; i++)
-                ck_assert_msg(strstr(buf_str(&out), speaker_flags.defs[i].name) != NULL, "%s",
+                ck_assert_msg(strstr(buf_str(&out), speaker_flags.defs[i].name) != nullptr, "%s",
                         speaker_flags.defs[i].name);
 }
 

@@ -39,7 +39,7 @@ void swim_handle_nack(struct swim *s, uint32_t seq)
 {
         struct swim_ping *p = swim_ping_find(s, seq);
 
-        s->stats.nacks += p != NULL;
+        s->stats.nacks += p != nullptr;
         if (p)
                 p->nacks++;
 }

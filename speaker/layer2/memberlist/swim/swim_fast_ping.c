@@ -44,7 +44,7 @@ static struct swim_ping *ping_new(
         struct swim_ping *p;
 
         if (s->n_fast_pings >= IN_FLIGHT_MAX)
-                return NULL;
+                return nullptr;
         p = swim_ping_new(s, kind, s->now_ms + wait_ms);
         s->n_fast_pings++;
         p->target = target;
@@ -146,7 +146,7 @@ void swim_fast_ping_missed(struct swim *s, struct swim_ping *p)
         if (first && should_retry_now(s, target))
                 swim_timer_arm(s, &target->timer, s->now_ms);
         if (target->node)
-                swim_emit(s, SWIM_FAST_PING_MISSED, target->node, target->n_missed, NULL);
+                swim_emit(s, SWIM_FAST_PING_MISSED, target->node, target->n_missed, nullptr);
 }
 
 /* Handles an ack from a target that is considered dead: pings it again soon and starts a push/pull, both
@@ -191,7 +191,7 @@ void swim_fast_ping_acked(struct swim *s, struct swim_ping *p)
         swim_target_set_unresponsive(s, target, false);
         swim_target_drop_ping(s, p);
         if (recovered && target->node)
-                swim_emit(s, SWIM_FAST_PING_RECOVERED, target->node, 0, NULL);
+                swim_emit(s, SWIM_FAST_PING_RECOVERED, target->node, 0, nullptr);
         if (swim_target_is_dead(target))
                 heal(s, target);
 }

@@ -59,8 +59,8 @@ struct swim_node {
         UT_hash_handle hh; /* hashed by name */
         /* Links in the list of dead and left members, ordered by the time of the state change. */
         struct swim_node *older, *newer;
-        struct swim_queue_item *broadcast; /* the queued broadcast about this member, or NULL */
-        struct swim_suspect_state *suspect; /* NULL unless the member is suspect */
+        struct swim_queue_item *broadcast; /* the queued broadcast about this member, or nullptr */
+        struct swim_suspect_state *suspect; /* nullptr unless the member is suspect */
         struct swim_fast_ping_target *fast_ping;
         uint8_t *meta;
         uint64_t changed_ms; /* time of the last state change */
@@ -113,7 +113,7 @@ struct swim_ping { /* A ping in flight. It exists until it is acked or times out
 struct swim_fast_ping_target {
         UT_hash_handle hh; /* hashed by name */
         struct swim_timer timer;
-        struct swim_node *node; /* NULL: the member is unknown or was reaped */
+        struct swim_node *node; /* nullptr: the member is unknown or was reaped */
         struct swim_addr addr; /* last known address */
         bool has_addr;
         bool unresponsive; /* A ping was missed, and none has been acked since. */
@@ -154,7 +154,7 @@ struct swim {
         struct swim_timer probe_timer, gossip_timer, push_pull_timer;
         uint64_t gossip_phase_ms;
         size_t probe_index;
-        struct swim_ping *periodic_probe; /* the periodic probe in flight, or NULL */
+        struct swim_ping *periodic_probe; /* the periodic probe in flight, or nullptr */
         bool probe_deferred; /* The next periodic probe became due while the previous one was in flight. */
 
         struct swim_ping *pings[SWIM_PINGS_SLOTS]; /* hashed by sequence number */
@@ -181,8 +181,8 @@ void swim_timer_disarm(struct swim *s, struct swim_timer *t);
 
 /* swim_node.c */
 struct swim_node *swim_node_find(const struct swim *s, const void *name, size_t n);
-/* Adds a member in state dead with incarnation 0. Returns NULL if the name is invalid or if the table is full
- * of live members. */
+/* Adds a member in state dead with incarnation 0. Returns nullptr if the name is invalid or if the table is
+ * full of live members. */
 struct swim_node *swim_node_new(struct swim *s, const struct memberlist_msg *alive);
 void swim_node_drop(struct swim *s, struct swim_node *n);
 void swim_node_set_state(struct swim *s, struct swim_node *n, enum swim_status state);

@@ -79,11 +79,11 @@ void swim_emit(struct swim *s, enum swim_event_type type, const struct swim_node
 
 struct swim_node *swim_node_find(const struct swim *s, const void *name, size_t n)
 {
-        struct swim_node *found = NULL;
+        struct swim_node *found = nullptr;
         unsigned hash;
 
         if (n == 0 || n > SWIM_NAME_MAX)
-                return NULL;
+                return nullptr;
         hash = (unsigned)swim_hash(s, name, n);
         HASH_FIND_BYHASHVALUE(hh, s->by_name, name, (unsigned)n, hash, found);
         return found;
@@ -92,7 +92,7 @@ struct swim_node *swim_node_find(const struct swim *s, const void *name, size_t 
 static void dead_list_append(struct swim *s, struct swim_node *n)
 {
         n->older = s->newest_dead;
-        n->newer = NULL;
+        n->newer = nullptr;
         if (s->newest_dead)
                 s->newest_dead->newer = n;
         else
@@ -113,7 +113,7 @@ static void dead_list_remove(struct swim *s, struct swim_node *n)
                 n->newer->older = n->older;
         else
                 s->newest_dead = n->older;
-        n->older = n->newer = NULL;
+        n->older = n->newer = nullptr;
         s->n_dead_or_left--;
 }
 
@@ -123,7 +123,7 @@ void swim_node_set_state(struct swim *s, struct swim_node *n, enum swim_status s
 
         assert(state != n->state);
         assert(!was_listed || state == SWIM_ALIVE); /* Only an alive message ends the dead and left states. */
-        assert((state == SWIM_SUSPECT) == (n->suspect != NULL));
+        assert((state == SWIM_SUSPECT) == (n->suspect != nullptr));
         /* Unless it is leaving, the local member stays alive and refutes suspect and dead messages. */
         assert(n != s->self || state == SWIM_ALIVE || s->leaving);
         if (was_listed)
@@ -136,7 +136,7 @@ void swim_node_set_state(struct swim *s, struct swim_node *n, enum swim_status s
 
 void swim_node_set_meta(struct swim_node *n, const uint8_t *meta, size_t len)
 {
-        uint8_t *copy = NULL;
+        uint8_t *copy = nullptr;
 
         if (len > 0) {
                 copy = xmalloc(len);
@@ -193,7 +193,7 @@ struct swim_node *swim_node_new(struct swim *s, const struct memberlist_msg *m)
         unsigned hash;
 
         if (m->node.n == 0 || m->node.n > SWIM_NAME_MAX || memchr(m->node.p, 0, m->node.n) || !make_room(s))
-                return NULL;
+                return nullptr;
         n = xcalloc(1, sizeof(*n) + m->node.n + 1);
         memcpy(n->name, m->node.p, m->node.n);
         hash = (unsigned)swim_hash(s, n->name, m->node.n);
@@ -213,7 +213,7 @@ struct swim_tombstone *swim_tombstone_find(struct swim *s, uint64_t hash)
         for (size_t i = 0; i < SWIM_TOMBSTONES; i++)
                 if (s->tombstones[i].hash == hash)
                         return &s->tombstones[i];
-        return NULL;
+        return nullptr;
 }
 
 /* Saves the address of a reaped member, so that it can still become a fast ping target. A member that left
@@ -245,8 +245,8 @@ static void swim_node_detach_target(struct swim *s, struct swim_node *n)
                 swim_timer_disarm(s, &n->fast_ping->timer);
         }
         n->fast_ping->incarnation = n->incarnation;
-        n->fast_ping->node = NULL;
-        n->fast_ping = NULL;
+        n->fast_ping->node = nullptr;
+        n->fast_ping = nullptr;
 }
 
 void swim_node_drop(struct swim *s, struct swim_node *n)

@@ -52,6 +52,6 @@ void swim_ping_drop(struct swim *s, struct swim_ping *p)
         if (p->kind == SWIM_PING_RELAY)
                 s->n_relays--;
         if (s->periodic_probe == p)
-                s->periodic_probe = NULL;
+                s->periodic_probe = nullptr;
         free(p);
 }

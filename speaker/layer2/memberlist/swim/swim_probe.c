@@ -54,7 +54,7 @@ static struct swim_node *next_probe_target(struct swim *s)
                 if (n != s->self && !swim_is_dead_or_left(n))
                         return n;
         }
-        return NULL;
+        return nullptr;
 }
 
 /* Starts the next periodic probe. If the previous probe is still in flight, the next one is deferred until it

@@ -50,7 +50,7 @@ void swim_queue_fini(struct swim_queue *q)
         while ((node = tree_pop_any(&q->order))) {
                 struct swim_queue_item *i = item_of(node);
 
-                *i->slot = NULL;
+                *i->slot = nullptr;
                 free(i);
         }
 }
@@ -62,7 +62,7 @@ void swim_queue_drop(struct swim_queue *q, struct swim_queue_item **slot)
         assert((*slot)->slot == slot);
         tree_remove(&q->order, &(*slot)->node);
         free(*slot);
-        *slot = NULL;
+        *slot = nullptr;
 }
 
 void swim_queue_add(
@@ -126,7 +126,7 @@ void swim_queue_mark_sent(struct swim_queue *q, struct swim_queue_item **items, 
                 assert(*i->slot == i);
                 i->rank++;
                 if (i->rank % RANK_NORMAL >= MIN(limit, RANK_NORMAL - 1)) {
-                        *i->slot = NULL;
+                        *i->slot = nullptr;
                         free(i);
                 } else {
                         (void)tree_insert(&q->order, &i->node, item_cmp);

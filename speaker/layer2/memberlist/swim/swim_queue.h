@@ -16,8 +16,8 @@
 
 struct swim_queue_item {
         struct tree_node node;
-        /* The caller's pointer to this item, as passed to swim_queue_add(). It is set to NULL when the item
-         * is freed. */
+        /* The caller's pointer to this item, as passed to swim_queue_add(). It is set to nullptr when the
+         * item is freed. */
         struct swim_queue_item **slot;
         uint64_t id; /* higher ids are newer */
         uint32_t rank; /* Transmit count, offset so that urgent items sort before all others. */
@@ -35,7 +35,7 @@ void swim_queue_fini(struct swim_queue *q);
 /* Queues a copy of @bytes, replacing the item in *slot. */
 void swim_queue_add(
         struct swim_queue *q, struct swim_queue_item **slot, bool urgent, const uint8_t *bytes, size_t n);
-void swim_queue_drop(struct swim_queue *q, struct swim_queue_item **slot); /* *slot may be NULL */
+void swim_queue_drop(struct swim_queue *q, struct swim_queue_item **slot); /* *slot may be nullptr */
 /* Removes up to @max items that fit into @budget bytes, counting @overhead extra bytes per item. The caller
  * must return them with swim_queue_mark_sent(). */
 size_t swim_queue_take(

@@ -51,7 +51,7 @@ static void refute(struct swim *s, uint32_t accused_incarnation)
         s->stats.refutations++;
         swim_adjust_health(s, 1);
         swim_self_changed(s);
-        swim_emit(s, SWIM_REFUTED, s->self, 0, NULL);
+        swim_emit(s, SWIM_REFUTED, s->self, 0, nullptr);
 }
 
 static void suspicion_drop(struct swim *s, struct swim_node *n)
@@ -60,7 +60,7 @@ static void suspicion_drop(struct swim *s, struct swim_node *n)
                 return;
         swim_timer_disarm(s, &n->suspect->timer);
         free(n->suspect);
-        n->suspect = NULL;
+        n->suspect = nullptr;
 }
 
 static void report_conflict(struct swim *s, const struct swim_node *n, const struct swim_addr *claimant)
@@ -104,11 +104,11 @@ static void apply_alive(struct swim *s, struct swim_node *n, const struct member
                 swim_node_set_state(s, n, SWIM_ALIVE);
                 swim_target_node_changed(s, n, joined);
                 if (joined)
-                        swim_emit(s, SWIM_JOIN, n, 0, NULL);
+                        swim_emit(s, SWIM_JOIN, n, 0, nullptr);
                 else if (!same_meta)
-                        swim_emit(s, SWIM_UPDATE, n, 0, NULL);
+                        swim_emit(s, SWIM_UPDATE, n, 0, nullptr);
         } else if (!same_meta) {
-                swim_emit(s, SWIM_UPDATE, n, 0, NULL);
+                swim_emit(s, SWIM_UPDATE, n, 0, nullptr);
         }
 }
 
@@ -217,7 +217,7 @@ void swim_handle_suspect(struct swim *s, const struct memberlist_msg *m)
         n->incarnation = m->incarnation;
         swim_node_set_state(s, n, SWIM_SUSPECT);
         s->stats.suspicions++;
-        swim_emit(s, SWIM_SUSPECTED, n, 0, NULL);
+        swim_emit(s, SWIM_SUSPECTED, n, 0, nullptr);
 }
 
 void swim_suspicion_due(struct swim *s, struct swim_suspect_state *suspect)
@@ -260,5 +260,5 @@ void swim_handle_dead(struct swim *s, const struct memberlist_msg *m)
         swim_node_set_state(s, n, bytes_equal(m->from, n->name, n->hh.keylen) ? SWIM_LEFT : SWIM_DEAD);
         swim_target_node_changed(s, n, false);
         if (n != s->self)
-                swim_emit(s, SWIM_LEAVE, n, 0, NULL);
+                swim_emit(s, SWIM_LEAVE, n, 0, nullptr);
 }

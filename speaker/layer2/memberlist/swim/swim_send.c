@@ -57,8 +57,8 @@ static void transmit(struct swim *s, const struct swim_addr *to, const struct bu
         s->conf.send(s->conf.ctx, to, (const uint8_t *)b->p, b->len, crc);
 }
 
-/* Sends @first (which may be NULL), followed by as many queued broadcasts as fit into @budget bytes. Returns
- * false if there was nothing to send. */
+/* Sends @first (which may be nullptr), followed by as many queued broadcasts as fit into @budget bytes.
+ * Returns false if there was nothing to send. */
 static bool send_with_broadcasts(
         struct swim *s, const struct swim_addr *to, const struct buf *first, size_t budget, bool crc)
 {
@@ -211,13 +211,13 @@ void swim_gossip(struct swim *s)
 
         if (s->queue.order.n == 0)
                 return;
-        n = swim_nodes_pick(s, MIN(s->tuning->gossip_nodes, ROUND_NODES_MAX), is_gossip_target, NULL, to);
+        n = swim_nodes_pick(s, MIN(s->tuning->gossip_nodes, ROUND_NODES_MAX), is_gossip_target, nullptr, to);
         for (size_t i = 0; i < n; i++) {
                 struct swim_addr at;
 
                 if (swim_addr_of(&at, (struct memberlist_bytes){ to[i]->addr, to[i]->n_addr }, to[i]->port) &&
                         !send_with_broadcasts(
-                                s, &at, NULL, remaining_budget(s, 0), to[i]->vsn[VSN_PMAX] >= PMAX_CRC))
+                                s, &at, nullptr, remaining_budget(s, 0), to[i]->vsn[VSN_PMAX] >= PMAX_CRC))
                         break;
         }
         if (s->queue.order.n > 0)
@@ -241,7 +241,7 @@ void swim_push_pull_due(struct swim *s)
 
         swim_timer_arm(s, &s->push_pull_timer,
                 s->now_ms + (uint64_t)s->tuning->push_pull_interval * swim_push_pull_scale(s->n_nodes));
-        if (swim_nodes_pick(s, 1, swim_is_alive, NULL, &to) == 1 &&
+        if (swim_nodes_pick(s, 1, swim_is_alive, nullptr, &to) == 1 &&
                 swim_addr_of(&at, (struct memberlist_bytes){ to->addr, to->n_addr }, to->port))
                 s->conf.push_pull(s->conf.ctx, &at, false);
 }

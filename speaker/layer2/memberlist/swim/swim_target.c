@@ -104,7 +104,7 @@ static void target_drop(struct swim *s, struct swim_fast_ping_target *target)
         swim_target_set_unresponsive(s, target, false);
         swim_timer_disarm(s, &target->timer);
         if (target->node)
-                target->node->fast_ping = NULL;
+                target->node->fast_ping = nullptr;
         HASH_DEL(s->targets, target);
         s->n_targets--;
         free(target);
@@ -141,7 +141,7 @@ void swim_targets_fini(struct swim *s)
 static struct swim_fast_ping_target *find_or_add_target(struct swim *s, const char *name, unsigned hash)
 {
         size_t len = strlen(name);
-        struct swim_fast_ping_target *target = NULL;
+        struct swim_fast_ping_target *target = nullptr;
 
         HASH_FIND_BYHASHVALUE(hh, s->targets, name, (unsigned)len, hash, target);
         if (target)
@@ -178,7 +178,7 @@ int swim_fast_ping_set(struct swim *s, const struct swim_fast_ping_conf *conf, u
         s->fast_ping_stretched_ms = (uint32_t)MIN(stretched, UINT32_MAX);
         HASH_ITER (hh, s->targets, target, next) {
                 struct swim_node *n =
-                        target->node ? NULL : swim_node_find(s, target->name, target->hh.keylen);
+                        target->node ? nullptr : swim_node_find(s, target->name, target->hh.keylen);
 
                 if (n)
                         swim_target_node_changed(s, n, false);

@@ -178,7 +178,7 @@ static unsigned syntax_error_line(const char *json, size_t n)
 
 int tuning_parse(struct tuning *ret, const char *json, size_t n, struct err *e)
 {
-        CLEANUP(json_deletep) cJSON *root = NULL;
+        CLEANUP(json_deletep) cJSON *root = nullptr;
         struct tuning t = tuning_lan;
         const cJSON *v;
         int r = json_parse(&root, json, n);

@@ -29,7 +29,7 @@ static const EVP_CIPHER *algorithm_for(size_t key_len)
         }
 }
 
-/* Returns the context for one variant of the key at @index, or NULL if OpenSSL fails. */
+/* Returns the context for one variant of the key at @index, or nullptr if OpenSSL fails. */
 static EVP_CIPHER_CTX *context_for(struct memberlist_cipher *c, size_t index, bool use_sha256)
 {
         const struct keyring_key *key = &c->keys->keys[index];
@@ -42,7 +42,7 @@ static EVP_CIPHER_CTX *context_for(struct memberlist_cipher *c, size_t index, bo
         *ctx = EVP_CIPHER_CTX_new();
         if (!*ctx)
                 alloc_failed();
-        if (EVP_CipherInit_ex(*ctx, algorithm_for(len), NULL, bytes, NULL, 1) != 1)
+        if (EVP_CipherInit_ex(*ctx, algorithm_for(len), nullptr, bytes, nullptr, 1) != 1)
                 EVP_CIPHER_CTX_free(TAKE(*ctx));
         return *ctx;
 }
@@ -53,9 +53,9 @@ static bool begin_message(
 {
         int n;
 
-        return ctx && EVP_CipherInit_ex(ctx, NULL, NULL, NULL, nonce, encrypt) == 1 &&
-                (aad->n_head == 0 || EVP_CipherUpdate(ctx, NULL, &n, aad->head, (int)aad->n_head) == 1) &&
-                (aad->n_label == 0 || EVP_CipherUpdate(ctx, NULL, &n, aad->label, (int)aad->n_label) == 1);
+        return ctx && EVP_CipherInit_ex(ctx, nullptr, nullptr, nullptr, nonce, encrypt) == 1 &&
+                (aad->n_head == 0 || EVP_CipherUpdate(ctx, nullptr, &n, aad->head, (int)aad->n_head) == 1) &&
+                (aad->n_label == 0 || EVP_CipherUpdate(ctx, nullptr, &n, aad->label, (int)aad->n_label) == 1);
 }
 
 /* Extends @out by @n zero bytes and returns a pointer to them. @out must not have a size limit. */

@@ -17,7 +17,7 @@ int keyring_derive(struct keyring_key *ret, const uint8_t *secret, size_t n)
 
         if (n == 0)
                 return -EINVAL;
-        if (EVP_Digest(secret, n, ret->sha256, NULL, EVP_sha256(), NULL) != 1)
+        if (EVP_Digest(secret, n, ret->sha256, nullptr, EVP_sha256(), nullptr) != 1)
                 return -EIO;
         ret->has_sha256 = true;
         ret->n = sizeof(ret->bytes);

@@ -124,8 +124,8 @@ static int get_code(struct lzw_decoder *d, unsigned *ret)
         return 0;
 }
 
-/* Expands @code into d->text and returns its first byte's address, or NULL if the code is undefined. The loop
- * terminates because a prefix is always a smaller code. */
+/* Expands @code into d->text and returns its first byte's address, or nullptr if the code is undefined. The
+ * loop terminates because a prefix is always a smaller code. */
 static const uint8_t *expand(struct lzw_decoder *d, unsigned code)
 {
         uint8_t *at = d->text + sizeof(d->text);
@@ -135,7 +135,7 @@ static const uint8_t *expand(struct lzw_decoder *d, unsigned code)
         unsigned c = is_next ? d->last : code;
 
         if (code >= CLEAR && code > d->hi)
-                return NULL;
+                return nullptr;
         if (is_next)
                 at--;
         for (; c >= CLEAR; c = d->prefix[c])

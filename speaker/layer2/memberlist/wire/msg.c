@@ -291,7 +291,7 @@ int memberlist_entry_decode(struct memberlist_entry *ret, struct memberlist_read
         *ret = raw.e;
         ret->state = raw.state < 0 || raw.state > MEMBERLIST_STATE_LEFT ? -1 : (int)raw.state;
         if (ret->vsn.n != MEMBERLIST_VSN_LEN)
-                ret->vsn = (struct memberlist_bytes){ NULL, 0 };
+                ret->vsn = (struct memberlist_bytes){ nullptr, 0 };
         return 0;
 }
 

@@ -41,7 +41,7 @@ enum memberlist_msg_type {
 };
 
 struct memberlist_bytes { /* A borrowed byte string. */
-        const uint8_t *p; /* NULL with n == 0 represents msgpack nil */
+        const uint8_t *p; /* nullptr with n == 0 represents msgpack nil */
         size_t n;
 };
 

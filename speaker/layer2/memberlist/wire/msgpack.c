@@ -44,8 +44,8 @@ static inline int on_int(struct unpack_state *r, struct unpack_value *ret, int64
 
 static inline int on_raw(struct unpack_state *r, struct unpack_value *ret, const char *p, unsigned n)
 {
-        /* The parser's pointer is undefined for an empty string. Use a non-NULL pointer, because NULL means
-         * nil. */
+        /* The parser's pointer is undefined for an empty string. Use a non-null pointer, because nullptr
+         * means nil. */
         const void *at = n > 0 ? p : "";
 
         return on_value(r, ret, (struct unpack_value){ .kind = VALUE_RAW, .raw = { at, n } });

@@ -41,7 +41,7 @@ int memberlist_unpack(void *ret, const struct memberlist_field *fields, size_t n
 void memberlist_pack_map(struct buf *out, unsigned n); /* must be followed by @n key/value pairs */
 void memberlist_pack_key(struct buf *out, const char *name);
 void memberlist_pack_str(struct buf *out, struct memberlist_bytes text); /* never writes nil */
-/* Writes nil if bytes.p is NULL. */
+/* Writes nil if bytes.p is nullptr. */
 void memberlist_pack_bytes(struct buf *out, struct memberlist_bytes bytes);
 void memberlist_pack_uint(struct buf *out, uint32_t v);
 /* Encodes like Go's int: values above 127 use the signed formats. */

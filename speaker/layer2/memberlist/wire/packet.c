@@ -423,11 +423,11 @@ static int decode_unencrypted(struct memberlist_bytes *ret, const struct packet_
 int packet_decode_stream(struct memberlist_bytes *ret_plain, const struct packet_conf *c,
         struct packet_stream *s, const uint8_t *bytes, size_t n, struct buf *scratch, const char **ret_error)
 {
-        struct memberlist_bytes plain = { NULL, 0 };
+        struct memberlist_bytes plain = { nullptr, 0 };
         size_t used = 0;
         int r, key_variant;
 
-        *ret_error = NULL;
+        *ret_error = nullptr;
         if (n == 0)
                 return -EAGAIN;
         r = s->outbound ? 0 : parse_label(c, bytes, n, &used);

@@ -18,14 +18,15 @@
 struct memberlist_cipher;
 
 struct packet_conf {
-        const char *label; /* At most PACKET_LABEL_MAX bytes. NULL or "": no label. */
-        const struct keyring *keys; /* borrowed; NULL or empty: no encryption */
+        const char *label; /* At most PACKET_LABEL_MAX bytes. nullptr or "": no label. */
+        const struct keyring *keys; /* borrowed; nullptr or empty: no encryption */
         /* Require encryption of incoming and of outgoing messages, respectively. */
         bool verify_incoming, verify_outgoing;
         bool compress;
         /* KEYRING_VARIANT_* flags that select the key to encrypt with, matching what the peer sends. */
         unsigned key_variant;
-        /* The OpenSSL contexts for @keys (see crypto.h); borrowed. NULL: they are set up for each message. */
+        /* The OpenSSL contexts for @keys (see crypto.h); borrowed. nullptr: they are set up for each
+         * message. */
         struct memberlist_cipher *cipher;
 };
 
@@ -78,7 +79,7 @@ struct packet_stream { /* Parser state of one stream. Initialise it to zero, exc
  * The content of an encrypted or compressed message is not validated.
  *
  * Returns -EAGAIN if more bytes are needed (never beyond PACKET_STREAM_MAX), -EIO if OpenSSL fails, or
- * -EBADMSG if the stream is rejected. In that case *ret_error is the text for an error reply, or NULL to
+ * -EBADMSG if the stream is rejected. In that case *ret_error is the text for an error reply, or nullptr to
  * close without a reply. */
 int packet_decode_stream(struct memberlist_bytes *ret_plain, const struct packet_conf *c,
         struct packet_stream *s, const uint8_t *bytes, size_t n, struct buf *scratch,

@@ -53,7 +53,7 @@ static const struct {
 TEST(reports_a_typo_that_takes_no_effect, .rows = ARRAY_LEN(objects))
 {
         struct object *o = object_make(
-                metadata_decode, &(struct object_text){ "d", "s", 1, objects[_i].meta, NULL, NULL });
+                metadata_decode, &(struct object_text){ "d", "s", 1, objects[_i].meta, nullptr, nullptr });
         char text[ANNOTATION_TYPO_MAX] = "";
 
         ck_assert(annotation_find_typo(text, ANNOTATION_OF_SERVICE, o) == (objects[_i].message[0] != '\0'));

@@ -103,7 +103,7 @@ static const struct {
 
 static cJSON *parse_json(const char *text)
 {
-        cJSON *tree = NULL;
+        cJSON *tree = nullptr;
 
         ck_assert_msg(json_parse(&tree, text, strlen(text)) == 0, "bad test data: %s", text);
         return tree;
@@ -114,7 +114,7 @@ static cJSON *parse_json(const char *text)
 static struct object *decode_json(object_decode_fn decode, const char *text)
 {
         cJSON *tree = parse_json(text);
-        struct object *o = NULL;
+        struct object *o = nullptr;
         int r = decode(&o, tree);
 
         cJSON_Delete(tree);
@@ -158,7 +158,7 @@ TEST(metadata_defaults)
         ck_assert(deleting->deleting);
         ck_assert_int_eq(deleting->created_s, 0);
         ck_assert_int_eq(deleting->generation, 0); /* An out-of-range generation is read as 0. */
-        ck_assert_ptr_null(object_free(NULL));
+        ck_assert_ptr_null(object_free(nullptr));
 }
 
 static const char *const nameless[] = {
@@ -178,7 +178,7 @@ static const char *const nameless[] = {
 TEST(object_without_name_is_malformed, .rows = ARRAY_LEN(nameless))
 {
         CLEANUP(json_deletep) cJSON *json = parse_json(nameless[_i]);
-        struct object *o = NULL;
+        struct object *o = nullptr;
 
         for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
                 ck_assert_msg(kinds[i].decode(&o, json) == ERR_MALFORMED, "%s", kinds[i].name);
@@ -249,7 +249,7 @@ static const struct {
 
 TEST(decodes_ip_family_policy, .rows = ARRAY_LEN(policies))
 {
-        CLEANUP(object_freep) struct object *o = NULL;
+        CLEANUP(object_freep) struct object *o = nullptr;
         char text[128];
 
         (void)snprintf(
@@ -313,7 +313,7 @@ static const struct {
 
 TEST(decodes_cluster_ips, .rows = ARRAY_LEN(cluster_ips))
 {
-        CLEANUP(object_freep) struct object *o = NULL;
+        CLEANUP(object_freep) struct object *o = nullptr;
         char text[256], joined[256] = "";
         const struct service *s;
 
@@ -347,7 +347,7 @@ static const struct {
 
 TEST(decodes_service_ports, .rows = ARRAY_LEN(ports))
 {
-        CLEANUP(object_freep) struct object *o = NULL;
+        CLEANUP(object_freep) struct object *o = nullptr;
         char text[256];
 
         (void)snprintf(text, sizeof(text), "{" META("") ",\"spec\":{\"ports\":[%s]}}", ports[_i].port);
@@ -361,8 +361,8 @@ static const struct {
         const char *class, *flag;
         bool want;
 } classes[] = {
-        { NULL, "", true },
-        { NULL, "foo", false },
+        { nullptr, "", true },
+        { nullptr, "foo", false },
         { "foo", "", false },
         { "foo", "bar", false },
         { "foo", "foo", true },
@@ -381,19 +381,19 @@ static const struct {
         const char *annotations;
         const char *want;
 } annotations[] = {
-        { "", NULL },
+        { "", nullptr },
         { "\"metallb.io/address-pool\":\"new\"", "new" },
         { "\"metallb.universe.tf/address-pool\":\"old\"", "old" },
         { "\"metallb.universe.tf/address-pool\":\"old\",\"metallb.io/address-pool\":\"new\"", "new" },
         { "\"metallb.universe.tf/address-pool\":\"old\",\"metallb.io/address-pool\":\"\"", "" },
         { "\"metallb.universe.tf/address-pool\":\"old\",\"metallb.io/address-pool\":null", "old" },
-        { "\"metallb.io/address-pools\":\"x\"", NULL },
-        { "\"metallb.io/\":\"x\"", NULL },
+        { "\"metallb.io/address-pools\":\"x\"", nullptr },
+        { "\"metallb.io/\":\"x\"", nullptr },
 };
 
 TEST(annotation_precedence, .rows = ARRAY_LEN(annotations))
 {
-        CLEANUP(object_freep) struct object *o = NULL;
+        CLEANUP(object_freep) struct object *o = nullptr;
         char text[256];
         const char *got;
 
@@ -452,7 +452,7 @@ static const struct {
 
 TEST(endpoint_usability, .rows = ARRAY_LEN(usability))
 {
-        CLEANUP(object_freep) struct object *o = NULL;
+        CLEANUP(object_freep) struct object *o = nullptr;
         char text[256];
 
         (void)snprintf(text, sizeof(text), "{" META("") ",\"endpoints\":[5,{\"conditions\":%s}]}",
@@ -595,7 +595,7 @@ TEST(decodes_pool)
 
 static const struct {
         const char *json;
-        const char *error; /* Expected message; NULL if the pool is valid. */
+        const char *error; /* Expected message; nullptr if the pool is valid. */
         size_t n_ranges;
 } pools[] = {
         { "{" META("") "}", "pool has no prefixes defined: spec.addresses is empty; add a CIDR or a range",
@@ -624,10 +624,10 @@ static const struct {
         { ADDRESSES("\"10.0.0.0/24\",\"::ffff:10.0.0.9-10.0.0.10\""),
                 "CIDR \"::ffff:10.0.0.9-10.0.0.10\" overlaps with already defined CIDR \"10.0.0.0/24\"", 2 },
         { ADDRESSES("\"10.0.0.0-10.0.0.4\",\"10.0.0.5-10.0.0.9\",\"fd00::/64\",\"fd00:0:0:1::/64\",\"::/8\""),
-                NULL, 5 },
-        { ADDRESSES("\"0.0.0.0/0\",\"::/0\""), NULL, 2 },
-        { ALLOCATION("null"), NULL, 1 },
-        { ALLOCATION("{}"), NULL, 1 },
+                nullptr, 5 },
+        { ADDRESSES("\"0.0.0.0/0\",\"::/0\""), nullptr, 2 },
+        { ALLOCATION("null"), nullptr, 1 },
+        { ALLOCATION("{}"), nullptr, 1 },
         { ALLOCATION("5"), "serviceAllocation is not an object", 1 },
         { ALLOCATION("{\"namespaces\":[\"a\",\"b\",\"a\"]}"),
                 "duplicate definition in namespaces field: \"a\"", 1 },
@@ -639,12 +639,12 @@ static const struct {
         { ALLOCATION("{\"serviceSelectors\":[{\"matchExpressions\":[{\"key\":\"a\",\"operator\":\"Is\"}]}]}"),
                 "serviceSelectors[0]: matchExpressions[0]: unknown operator \"Is\"; use In, NotIn, Exists or DoesNotExist",
                 1 },
-        { RESERVED(""), NULL, 1 },
-        { RESERVED(" , "), NULL, 1 },
-        { RESERVED("10.0.0.1"), NULL, 1 },
-        { RESERVED("192.0.2.1,fd00::1"), NULL, 1 },
+        { RESERVED(""), nullptr, 1 },
+        { RESERVED(" , "), nullptr, 1 },
+        { RESERVED("10.0.0.1"), nullptr, 1 },
+        { RESERVED("192.0.2.1,fd00::1"), nullptr, 1 },
         /* Newline-separated, as from a YAML block scalar. */
-        { RESERVED("10.0.0.1\\n10.0.0.2 - 10.0.0.3,\\r\\n10.0.0.4\\n"), NULL, 1 },
+        { RESERVED("10.0.0.1\\n10.0.0.2 - 10.0.0.3,\\r\\n10.0.0.4\\n"), nullptr, 1 },
         { RESERVED("10.0.0.1 10.0.0.2"),
                 "annotation reserved-addresses: invalid CIDR \"10.0.0.1 10.0.0.2\": write a CIDR (192.0.2.0/28) or a range (192.0.2.1-192.0.2.9)",
                 1 },
@@ -686,7 +686,7 @@ static const struct {
 
 TEST(clamps_pool_priority, .rows = ARRAY_LEN(priorities))
 {
-        CLEANUP(object_freep) struct object *o = NULL;
+        CLEANUP(object_freep) struct object *o = nullptr;
         char text[256];
 
         (void)snprintf(text, sizeof(text), ALLOCATION("{\"priority\":%s}"), priorities[_i].priority);
@@ -744,7 +744,7 @@ static void decode_with_each_field_replaced(object_decode_fn decode, const cJSON
 
                 for (size_t i = 0; i < ARRAY_LEN(replacement_values); i++) {
                         cJSON *replacement = parse_json(replacement_values[i]), saved = *item;
-                        struct object *o = NULL;
+                        struct object *o = nullptr;
                         int r;
 
                         /* Overwrite the item's value in place, keeping its key and position. */
@@ -811,7 +811,7 @@ static void build_huge(struct buf *text, int kind, unsigned n)
 
 TEST(huge_lists_use_linear_memory, .rows = ARRAY_LEN(huge), .timeout_s = 60)
 {
-        CLEANUP(object_freep) struct object *o = NULL;
+        CLEANUP(object_freep) struct object *o = nullptr;
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
         const unsigned n = 8999;
 

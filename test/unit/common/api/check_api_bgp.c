@@ -73,7 +73,7 @@ TEST(timers_are_whole_seconds, .rows = ARRAY_LEN(timers))
 {
         OBJECT *o = make(bgppeer_decode, timers[_i].spec);
 
-        assert_message(bgppeer_of(o)->error, NULL);
+        assert_message(bgppeer_of(o)->error, nullptr);
         ck_assert_int_eq(bgppeer_of(o)->has_hold_time, timers[_i].is_set);
         ck_assert_uint_eq(bgppeer_of(o)->hold_time_s, timers[_i].hold_s);
         ck_assert_uint_eq(bgppeer_of(o)->keepalive_s, timers[_i].keepalive_s);
@@ -82,19 +82,19 @@ TEST(timers_are_whole_seconds, .rows = ARRAY_LEN(timers))
 static const struct {
         const char *spec, *error, *warning;
 } peers[] = {
-        { PEER ",'localASN':0", "localASN must be a number from 1", NULL },
-        { PEER ",'peerPort':16385", "peerPort", NULL },
-        { PEER ",'peerPort':'179'", "peerPort must be a number", NULL },
-        { PEER ",'ebgpMultiHop':'yes'", "true or false", NULL },
-        { PEER ",'dynamicASN':'any'", "internal or external", NULL },
-        { PEER ",'connectTime':'0s'", "connectTime", NULL },
-        { PEER ",'connectTime':'65536s'", "connectTime", NULL },
-        { PEER ",'password':1234", "password must be a string", NULL },
-        { PEER ",'password':'" LONGEST "x'", "longer than 80 bytes", NULL },
-        { PEER ",'passwordSecret':'swordfish'", "must be an object", NULL },
-        { PEER ",'passwordSecret':{'name':'swordfish,a=b'}", "not a valid name", NULL },
-        { PEER ",'routerID':'0.0.0.0'", NULL, "routerID is ignored" },
-        { PEER ",'sourceAddress':'fc00::1'", NULL, "different IP families" },
+        { PEER ",'localASN':0", "localASN must be a number from 1", nullptr },
+        { PEER ",'peerPort':16385", "peerPort", nullptr },
+        { PEER ",'peerPort':'179'", "peerPort must be a number", nullptr },
+        { PEER ",'ebgpMultiHop':'yes'", "true or false", nullptr },
+        { PEER ",'dynamicASN':'any'", "internal or external", nullptr },
+        { PEER ",'connectTime':'0s'", "connectTime", nullptr },
+        { PEER ",'connectTime':'65536s'", "connectTime", nullptr },
+        { PEER ",'password':1234", "password must be a string", nullptr },
+        { PEER ",'password':'" LONGEST "x'", "longer than 80 bytes", nullptr },
+        { PEER ",'passwordSecret':'swordfish'", "must be an object", nullptr },
+        { PEER ",'passwordSecret':{'name':'swordfish,a=b'}", "not a valid name", nullptr },
+        { PEER ",'routerID':'0.0.0.0'", nullptr, "routerID is ignored" },
+        { PEER ",'sourceAddress':'fc00::1'", nullptr, "different IP families" },
 };
 
 TEST(peer_names_its_problem_but_not_its_password, .rows = ARRAY_LEN(peers))
@@ -122,8 +122,8 @@ TEST(password_is_kept_only_on_request)
 static const struct {
         const char *type, *data, *password, *error;
 } secrets[] = {
-        { BASIC, "'password':'YWIK'", "ab\n", NULL },
-        { BASIC, "'password':''", "", NULL },
+        { BASIC, "'password':'YWIK'", "ab\n", nullptr },
+        { BASIC, "'password':''", "", nullptr },
         { "Opaque", "'password':'YWIK'", "", "must have the type" },
         { BASIC, "'username':'YWIK'", "", "has no key" },
         { BASIC, "'password':'YQBi'", "", "not text" },
@@ -160,7 +160,7 @@ TEST(community_has_two_forms, .rows = ARRAY_LEN(not_communities))
 {
         struct community_value value;
 
-        ck_assert_int_eq(community_value_parse(&value, not_communities[_i], NULL), ERR_MALFORMED);
+        ck_assert_int_eq(community_value_parse(&value, not_communities[_i], nullptr), ERR_MALFORMED);
 }
 
 static const struct {
@@ -168,12 +168,12 @@ static const struct {
         bool link_bandwidth;
         const char *warning;
 } advs[] = {
-        { "", "", false, NULL },
-        { "'metallb.io/link-bandwidth':'true'", "", true, NULL },
-        { "'metallb.io/link-bandwidth':'false'", "", false, NULL },
+        { "", "", false, nullptr },
+        { "'metallb.io/link-bandwidth':'true'", "", true, nullptr },
+        { "'metallb.io/link-bandwidth':'false'", "", false, nullptr },
         { "'metallb.io/link-bandwidth':'10G'", "", false, "is ignored" },
         { "'metallb.io/link-bandwith':'true'", "", false, "did you mean" },
-        { "", "'asPathPrepend':2", false, NULL },
+        { "", "'asPathPrepend':2", false, nullptr },
 };
 
 TEST(advertisement_warns_about_what_it_ignores, .rows = ARRAY_LEN(advs))
@@ -181,7 +181,7 @@ TEST(advertisement_warns_about_what_it_ignores, .rows = ARRAY_LEN(advs))
         OBJECT *o = object_from(bgpadv_decode, "{'metadata':{'name':'a','annotations':{%s}},'spec':{%s}}",
                 advs[_i].annotations, advs[_i].spec);
 
-        assert_message(bgpadv_of(o)->error, NULL);
+        assert_message(bgpadv_of(o)->error, nullptr);
         assert_message(bgpadv_of(o)->warning, advs[_i].warning);
         ck_assert_int_eq(bgpadv_of(o)->link_bandwidth, advs[_i].link_bandwidth);
 }

@@ -9,35 +9,35 @@
 
 static const struct {
         const char *spec;
-        const char *error; /* Expected error; NULL if the L2Advertisement is usable. */
-        const char *warning; /* Expected warning; NULL if there is none. */
+        const char *error; /* Expected error; nullptr if the L2Advertisement is usable. */
+        const char *warning; /* Expected warning; nullptr if there is none. */
         bool has_invalid_selector;
 } advertisements[] = {
-        { "", NULL, NULL, false },
-        { "\"ipAddressPools\":[],\"nodeSelectors\":null", NULL, NULL, false },
-        { "\"ipAddressPools\":[\"a\",\"b\",\"a\"]", NULL, "duplicate definition of ipAddressPools \"a\"",
+        { "", nullptr, nullptr, false },
+        { "\"ipAddressPools\":[],\"nodeSelectors\":null", nullptr, nullptr, false },
+        { "\"ipAddressPools\":[\"a\",\"b\",\"a\"]", nullptr, "duplicate definition of ipAddressPools \"a\"",
                 false },
-        { "\"ipAddressPools\":\"a\"", "ipAddressPools must be a list of strings", NULL, false },
-        { "\"ipAddressPools\":[5]", "ipAddressPools must be a list of strings", NULL, false },
-        { "\"interfaces\":[\"a\",\"a\"]", NULL, NULL, false },
-        { "\"interfaces\":{\"a\":1}", "interfaces must be a list of strings", NULL, false },
-        { "\"nodeSelectors\":5", NULL, "nodeSelectors is not a list", true },
-        { "\"nodeSelectors\":[null]", NULL, "nodeSelectors[0]: a selector must be an object", true },
-        { "\"nodeSelectors\":[{},{}]", NULL, "duplicate definition of nodeSelectors \"\"", false },
+        { "\"ipAddressPools\":\"a\"", "ipAddressPools must be a list of strings", nullptr, false },
+        { "\"ipAddressPools\":[5]", "ipAddressPools must be a list of strings", nullptr, false },
+        { "\"interfaces\":[\"a\",\"a\"]", nullptr, nullptr, false },
+        { "\"interfaces\":{\"a\":1}", "interfaces must be a list of strings", nullptr, false },
+        { "\"nodeSelectors\":5", nullptr, "nodeSelectors is not a list", true },
+        { "\"nodeSelectors\":[null]", nullptr, "nodeSelectors[0]: a selector must be an object", true },
+        { "\"nodeSelectors\":[{},{}]", nullptr, "duplicate definition of nodeSelectors \"\"", false },
         { "\"serviceSelectors\":[{\"matchExpressions\":[{\"key\":\"a\",\"operator\":\"In\",\"values\":[\"x\",\"x\"]}]}]",
-                NULL, "duplicate definition of serviceSelectors expression value \"x\"", false },
-        { "\"ipAddressPoolSelectors\":[{\"matchLabels\":{\"!\":\"\"}}]", NULL,
+                nullptr, "duplicate definition of serviceSelectors expression value \"x\"", false },
+        { "\"ipAddressPoolSelectors\":[{\"matchLabels\":{\"!\":\"\"}}]", nullptr,
                 "ipAddressPoolSelectors[0]: matchLabels: \"!\" is not a valid label key", true },
         { "\"preferredNodeSelectors\":[{\"weight\":1,\"preference\":{}},{\"weight\":1,\"preference\":{}}]",
-                NULL, NULL, false },
-        { "\"preferredNodeSelectors\":{}", NULL, "preferredNodeSelectors is not a list", true },
-        { "\"preferredNodeSelectors\":[{\"weight\":1}]", NULL,
+                nullptr, nullptr, false },
+        { "\"preferredNodeSelectors\":{}", nullptr, "preferredNodeSelectors is not a list", true },
+        { "\"preferredNodeSelectors\":[{\"weight\":1}]", nullptr,
                 "preferredNodeSelectors[0]: a selector must be an object", true },
-        { "\"preferredNodeSelectors\":[{\"weight\":1,\"preference\":{}},5]", NULL,
+        { "\"preferredNodeSelectors\":[{\"weight\":1,\"preference\":{}},5]", nullptr,
                 "preferredNodeSelectors[1]: a selector must be an object", true },
-        { "\"preferredNodeSelectors\":[{\"weight\":1e300,\"preference\":{}}]", NULL, NULL, false },
+        { "\"preferredNodeSelectors\":[{\"weight\":1e300,\"preference\":{}}]", nullptr, nullptr, false },
         /* With two problems, only the first is reported. */
-        { "\"ipAddressPools\":[\"a\",\"a\"],\"nodeSelectors\":5", NULL,
+        { "\"ipAddressPools\":[\"a\",\"a\"],\"nodeSelectors\":5", nullptr,
                 "duplicate definition of ipAddressPools \"a\"", true },
 };
 
@@ -48,8 +48,8 @@ static bool strings_equal(const char *a, const char *b)
 
 static struct object *decode_spec(const char *spec)
 {
-        struct object *o = NULL;
-        cJSON *tree = NULL;
+        struct object *o = nullptr;
+        cJSON *tree = nullptr;
         char text[512];
 
         (void)snprintf(text, sizeof(text), "{\"metadata\":{\"name\":\"x\"},\"spec\":{%s}}", spec);

@@ -105,14 +105,14 @@ TEST(exempt_ports_are_not_tested, .rows = ARRAY_LEN(exemptions))
 TEST(exemptions_hold_in_a_large_service, .rows = ARRAY_LEN(exemptions))
 {
         CLEANUP(buf_fini) struct buf meta = BUF_INIT, spec = BUF_INIT;
-        CLEANUP(object_freep) struct object *o = NULL;
+        CLEANUP(object_freep) struct object *o = nullptr;
 
         buf_addf(&meta, "'annotations':{'example.com/note':'%0*d'", (int)STREAM_WHOLE_MAX, 0);
         for (int i = 0; i <= SERVICE_ANNOTATIONS_MAX; i++)
                 buf_addf(&meta, ",'metallb.io/a%d':''", i);
         buf_addf(&meta, "%s%s}", *exemptions[_i].annotations ? "," : "", exemptions[_i].annotations);
         buf_addf(&spec, "'type':'LoadBalancer','ports':[%s]", exemptions[_i].ports);
-        o = object_make_listed_service(&(struct object_text){ "d", "s", 0, meta.p, spec.p, NULL });
+        o = object_make_listed_service(&(struct object_text){ "d", "s", 0, meta.p, spec.p, nullptr });
         ck_assert_uint_eq(service_of(o)->tcp_port, exemptions[_i].tested);
 }
 

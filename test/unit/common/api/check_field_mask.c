@@ -36,7 +36,7 @@ static const struct json_mask *mask_of_member(const struct json_mask *mask, cons
                 if (strchr(m->key, '*') ? strncmp(m->key, key, strlen(m->key) - 1) == 0
                                         : strcmp(m->key, key) == 0)
                         return m;
-        return NULL;
+        return nullptr;
 }
 
 static void add_nodes(const cJSON *json, const struct json_mask *mask)
@@ -116,8 +116,8 @@ TEST(decoder_reads_only_fields_of_the_mask, .rows = ARRAY_LEN(decoders))
         const struct json_mask *mask = field_mask_of(decoders[_i].type);
         CLEANUP(freep) char *text = strdup(decoders[_i].sample);
         CLEANUP(buf_fini) struct buf pruned = BUF_INIT;
-        CLEANUP(json_deletep) cJSON *json = NULL;
-        CLEANUP(object_freep) struct object *o = NULL;
+        CLEANUP(json_deletep) cJSON *json = nullptr;
+        CLEANUP(object_freep) struct object *o = nullptr;
 
         for (char *c = text; (c = strchr(c, '\''));)
                 *c = '"';

@@ -24,7 +24,7 @@ TEST(sorts_by_name)
 
         for (size_t i = 0; i < ARRAY_LEN(v); i++)
                 v[i] = &oldest_first[i];
-        object_sort_by_name(NULL, 0);
+        object_sort_by_name(nullptr, 0);
         object_sort_by_name(v, ARRAY_LEN(v));
         for (size_t i = 0; i < ARRAY_LEN(v); i++)
                 ck_assert_int_eq(v[i]->name[0], 'a' + (int)i);

@@ -65,7 +65,7 @@ TEST(valid_selector_compiles_and_matches, .rows = ARRAY_LEN(valid_cases))
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
         CLEANUP(json_deletep)
         cJSON *json = literal_json(valid_cases[_i].json), *labels_json = literal_json(LABELS);
-        const struct selector *s = NULL;
+        const struct selector *s = nullptr;
         struct kv_list labels = kv_list_from(a, labels_json), none = { 0 };
         struct err e = { 0 };
 
@@ -95,11 +95,11 @@ TEST(copy_outlives_its_original, .rows = ARRAY_LEN(valid_cases))
         CLEANUP(json_deletep)
         cJSON *json = literal_json(valid_cases[_i].json), *labels_json = literal_json(LABELS);
         struct arena *a = arena_new(256);
-        const struct selector *s = NULL;
+        const struct selector *s = nullptr;
         struct selector_list l = { &s, 1 }, copy;
         struct kv_list labels, none = { 0 };
 
-        ck_assert_int_eq(selector_parse(&s, a, json, NULL), 0);
+        ck_assert_int_eq(selector_parse(&s, a, json, nullptr), 0);
         selector_list_dup(&copy, own, &l);
         ck_assert_uint_eq(copy.n, 1);
         arena_free(a);
@@ -168,15 +168,15 @@ TEST(invalid_selector_is_rejected, .rows = ARRAY_LEN(invalid_cases))
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
         CLEANUP(json_deletep) cJSON *json = literal_json(invalid_cases[_i].json);
-        const struct selector *s = NULL;
+        const struct selector *s = nullptr;
         struct err e = { 0 };
 
         ck_assert_msg(selector_parse(&s, a, json, &e) == -EINVAL, "%s was accepted", invalid_cases[_i].json);
         ck_assert_ptr_null(s);
-        ck_assert_msg(
-                strstr(e.text, invalid_cases[_i].message) != NULL, "%s: %s", invalid_cases[_i].json, e.text);
-        ck_assert_int_eq(selector_parse(&s, a, json, NULL), -EINVAL);
-        ck_assert_int_eq(selector_parse(&s, a, NULL, NULL), -EINVAL);
+        ck_assert_msg(strstr(e.text, invalid_cases[_i].message) != nullptr, "%s: %s", invalid_cases[_i].json,
+                e.text);
+        ck_assert_int_eq(selector_parse(&s, a, json, nullptr), -EINVAL);
+        ck_assert_int_eq(selector_parse(&s, a, nullptr, nullptr), -EINVAL);
 }
 
 TEST(label_key_prefix_is_limited_to_253_bytes)
@@ -186,11 +186,11 @@ TEST(label_key_prefix_is_limited_to_253_bytes)
         char json[512];
 
         for (int n = 253; n <= 254; n++) {
-                CLEANUP(json_deletep) cJSON *tree = NULL;
+                CLEANUP(json_deletep) cJSON *tree = nullptr;
 
                 (void)snprintf(json, sizeof(json), "{\"matchLabels\":{\"%0*d/a\":\"x\"}}", n, 1);
                 tree = literal_json(json);
-                ck_assert_int_eq(selector_parse(&s, a, tree, NULL), n == 253 ? 0 : -EINVAL);
+                ck_assert_int_eq(selector_parse(&s, a, tree, nullptr), n == 253 ? 0 : -EINVAL);
         }
 }
 
@@ -200,26 +200,28 @@ TEST(label_key_prefix_is_limited_to_253_bytes)
 
 static const struct {
         const char *json;
-        const char *message; /* Expected error message; NULL if the list is valid. */
+        const char *message; /* Expected error message; nullptr if the list is valid. */
         size_t n;
         bool matches; /* The list matches LABELS. */
 } lists[] = {
-        { "null", NULL, 0, true },
-        { "[]", NULL, 0, true },
-        { "[{}]", NULL, 1, true },
-        { "[{\"matchLabels\":{\"app\":\"db\"}}]", NULL, 1, false },
-        { "[{\"matchLabels\":{\"app\":\"db\"}},{\"matchLabels\":{\"zone\":\"a\"}}]", NULL, 2, true },
-        { "[{\"matchLabels\":{\"app\":\"db\"}},{\"matchLabels\":{\"zone\":\"b\"}}]", NULL, 2, false },
+        { "null", nullptr, 0, true },
+        { "[]", nullptr, 0, true },
+        { "[{}]", nullptr, 1, true },
+        { "[{\"matchLabels\":{\"app\":\"db\"}}]", nullptr, 1, false },
+        { "[{\"matchLabels\":{\"app\":\"db\"}},{\"matchLabels\":{\"zone\":\"a\"}}]", nullptr, 2, true },
+        { "[{\"matchLabels\":{\"app\":\"db\"}},{\"matchLabels\":{\"zone\":\"b\"}}]", nullptr, 2, false },
         /* The same expressions in a different order are not duplicates. */
-        { "[" EXPR(ZONE_AB "," APP) "," EXPR(APP "," ZONE_AB) "]", NULL, 2, true },
+        { "[" EXPR(ZONE_AB "," APP) "," EXPR(APP "," ZONE_AB) "]", nullptr, 2, true },
         { "[{\"matchLabels\":{\"app\":\"web\"}},"
           "{\"matchExpressions\":[{\"key\":\"app\",\"operator\":\"In\",\"values\":[\"web\"]}]}]",
-                NULL, 2, true },
-        { "[{\"matchLabels\":{\"a\":\"1\"}},{\"matchLabels\":{\"a\":\"1\",\"b\":\"2\"}}]", NULL, 2, false },
+                nullptr, 2, true },
+        { "[{\"matchLabels\":{\"a\":\"1\"}},{\"matchLabels\":{\"a\":\"1\",\"b\":\"2\"}}]", nullptr, 2,
+                false },
         { "[{\"matchLabels\":{\"a\":\"1\"},\"matchExpressions\":["
           "{\"key\":\"b\",\"operator\":\"In\",\"values\":[\"2\"]}," APP "]},"
           "{\"matchLabels\":{\"a\":\"1\",\"b\":\"2\"},\"matchExpressions\":[" APP "]}]",
-                NULL, 2, false }, /* Equivalent selectors that are written differently are not duplicates. */
+                nullptr, 2,
+                false }, /* Equivalent selectors that are written differently are not duplicates. */
         { "{}", "nodeSelectors is not a list", 0, false },
         { "\"x\"", "nodeSelectors is not a list", 0, false },
         { "[{},5]", "nodeSelectors[1]: a selector must be an object", 0, false },
@@ -243,7 +245,7 @@ TEST(parses_lists_and_rejects_duplicates, .rows = ARRAY_LEN(lists))
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
         CLEANUP(json_deletep) cJSON *json = literal_json(lists[_i].json), *labels_json = literal_json(LABELS);
         struct kv_list labels = kv_list_from(a, labels_json);
-        struct selector_list l = { NULL, 77 };
+        struct selector_list l = { nullptr, 77 };
         struct err e = { 0 };
         int r = selector_list_parse(&l, a, json, "nodeSelectors", false, &e);
 
@@ -251,7 +253,7 @@ TEST(parses_lists_and_rejects_duplicates, .rows = ARRAY_LEN(lists))
                 ck_assert_int_eq(r, -EINVAL);
                 ck_assert_uint_eq(l.n, 77);
                 ck_assert_str_eq(e.text, lists[_i].message);
-                r = selector_list_parse(&l, a, json, "nodeSelectors", true, NULL);
+                r = selector_list_parse(&l, a, json, "nodeSelectors", true, nullptr);
                 ck_assert_int_eq(r, strstr(e.text, "duplicate") ? 0 : -EINVAL);
                 return;
         }
@@ -263,10 +265,10 @@ TEST(parses_lists_and_rejects_duplicates, .rows = ARRAY_LEN(lists))
 TEST(absent_list_matches_everything)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
-        struct selector_list l = { NULL, 77 };
+        struct selector_list l = { nullptr, 77 };
         struct kv_list none = { 0 };
 
-        ck_assert_int_eq(selector_list_parse(&l, a, NULL, "x", false, NULL), 0);
+        ck_assert_int_eq(selector_list_parse(&l, a, nullptr, "x", false, nullptr), 0);
         ck_assert_uint_eq(l.n, 0);
         ck_assert(selector_list_matches(&l, &none));
 }
@@ -296,7 +298,7 @@ TEST(kv_list_sorts_and_deduplicates)
                 &(struct kv_list){ .v = l.v, .n = 1 }, &(struct kv_list){ .v = l.v + 1, .n = 1 }));
         ck_assert_uint_eq(kv_list_from(a, wrong).n, 0);
         ck_assert_uint_eq(kv_list_from(a, flat).n, 0);
-        l = kv_list_from(a, NULL);
+        l = kv_list_from(a, nullptr);
         ck_assert_uint_eq(l.n, 0);
         ck_assert_ptr_null(kv_get(&l, "a"));
 }
@@ -306,7 +308,7 @@ TEST(repeated_keys_use_linear_memory)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(64);
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
-        CLEANUP(json_deletep) cJSON *json = NULL;
+        CLEANUP(json_deletep) cJSON *json = nullptr;
         struct kv_list l;
 
         buf_addf(&text, "{\"k\":\"%010000d\"", 1);
@@ -337,7 +339,7 @@ TEST(long_lists_are_fast)
                 ck_assert(cJSON_AddItemToArray(json, s));
                 ck_assert_ptr_nonnull(cJSON_AddStringToObject(labels, name, "x"));
         }
-        ck_assert_int_eq(selector_list_parse(&l, a, json, "x", false, NULL), 0);
+        ck_assert_int_eq(selector_list_parse(&l, a, json, "x", false, nullptr), 0);
         ck_assert_uint_eq(l.n, 30000);
         kv = kv_list_from(a, labels);
         ck_assert_uint_eq(kv.n, 30000);

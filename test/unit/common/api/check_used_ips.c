@@ -8,7 +8,8 @@
 #define END "uid=u installation=lb"
 
 static const struct {
-        const char *message, *canonical; /* NULL if the record is not about the Service with the UID "u". */
+        /* nullptr if the record is not about the Service with the UID "u". */
+        const char *message, *canonical;
         bool is_own;
 } records[] = {
         { "layer2=192.0.2.1,2001:db8::1 bgp=192.0.2.1 " END,
@@ -19,10 +20,10 @@ static const struct {
         { "layer2=192.0.2.1,192.0.2.2,2001:db8::1 " END, "layer2=192.0.2.1 " END, true },
         { "layer2=printer,192.0.2.1 bgp=, " END, "layer2=192.0.2.1 " END, true },
         { "nolayer2=192.0.2.1 uid=u installation=lb2", END, false },
-        { "layer2=192.0.2.1 uid=u2 installation=lb", NULL, true },
-        { "layer2=192.0.2.1 uid=v installation=l", NULL, false },
-        { "layer2=192.0.2.1", NULL, false },
-        { "", NULL, false },
+        { "layer2=192.0.2.1 uid=u2 installation=lb", nullptr, true },
+        { "layer2=192.0.2.1 uid=v installation=l", nullptr, false },
+        { "layer2=192.0.2.1", nullptr, false },
+        { "", nullptr, false },
 };
 
 TEST(record_is_read, .rows = ARRAY_LEN(records))
@@ -31,7 +32,7 @@ TEST(record_is_read, .rows = ARRAY_LEN(records))
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
 
         used_ips_format(&text, &record, "u", "lb");
-        ck_assert_int_eq(record.is_valid, records[_i].canonical != NULL);
+        ck_assert_int_eq(record.is_valid, records[_i].canonical != nullptr);
         ck_assert_str_eq(buf_str(&text), records[_i].canonical ? records[_i].canonical : END);
         ck_assert_int_eq(used_ips_is_written_by(records[_i].message, "lb"), records[_i].is_own);
 }

@@ -14,12 +14,12 @@
 
 static bool is_exhausted;
 
-#define malloc(size)             (is_exhausted ? NULL : malloc(size))
-#define calloc(n, size)          (is_exhausted ? NULL : calloc(n, size))
-#define realloc(p, size)         (is_exhausted ? NULL : realloc(p, size))
-#define reallocarray(p, n, size) (is_exhausted ? NULL : reallocarray(p, n, size))
-#define strdup(text)             (is_exhausted ? NULL : strdup(text))
-#define strndup(text, n)         (is_exhausted ? NULL : strndup(text, n))
+#define malloc(size)             (is_exhausted ? nullptr : malloc(size))
+#define calloc(n, size)          (is_exhausted ? nullptr : calloc(n, size))
+#define realloc(p, size)         (is_exhausted ? nullptr : realloc(p, size))
+#define reallocarray(p, n, size) (is_exhausted ? nullptr : reallocarray(p, n, size))
+#define strdup(text)             (is_exhausted ? nullptr : strdup(text))
+#define strndup(text, n)         (is_exhausted ? nullptr : strndup(text, n))
 
 #include "common/base/alloc.c" /* NOLINT(bugprone-suspicious-include) */
 #include "common/base/arena.h"
@@ -44,12 +44,12 @@ static void use_xcalloc(void)
 
 static void use_xrealloc(void)
 {
-        result = xrealloc(NULL, 1);
+        result = xrealloc(nullptr, 1);
 }
 
 static void use_xreallocarray(void)
 {
-        result = xreallocarray(NULL, 1, 1);
+        result = xreallocarray(nullptr, 1, 1);
 }
 
 static void use_xstrdup(void)
@@ -126,7 +126,7 @@ static void overflow_buffer(void)
 
 static void grow_array(void)
 {
-        int *v = NULL;
+        int *v = nullptr;
         size_t cap = 0;
 
         ARRAY_RESERVE(v, cap, 1);
@@ -134,7 +134,7 @@ static void grow_array(void)
 
 static void overflow_array(void)
 {
-        int *v = NULL;
+        int *v = nullptr;
         size_t cap = 0;
 
         ARRAY_RESERVE(v, cap, SIZE_MAX / sizeof(*v) + 2);
@@ -197,7 +197,7 @@ TEST(failure_writes_one_line_and_exits, .rows = ARRAY_LEN(failures))
 {
         CLEANUP(buf_fini) struct buf output = BUF_INIT;
 
-        run_child(&output, &failures[_i], NULL);
+        run_child(&output, &failures[_i], nullptr);
         ck_assert_str_eq(buf_str(&output), "error: " MESSAGE "\n");
 }
 
@@ -205,7 +205,7 @@ TEST(failure_writes_one_line_and_exits, .rows = ARRAY_LEN(failures))
 TEST(failure_is_logged_as_one_line_of_json)
 {
         CLEANUP(buf_fini) struct buf output = BUF_INIT;
-        CLEANUP(json_deletep) cJSON *line = NULL;
+        CLEANUP(json_deletep) cJSON *line = nullptr;
 
         run_child(&output, &failures[0], log_fatal);
         ck_assert_uint_eq(strcspn(buf_str(&output), "\n") + 1, output.len);

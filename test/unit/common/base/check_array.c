@@ -6,7 +6,7 @@
 
 TEST(grows_and_keeps_the_content)
 {
-        CLEANUP(freep) size_t *v = NULL;
+        CLEANUP(freep) size_t *v = nullptr;
         size_t cap = 0;
 
         for (size_t n = 0; n < 33; n++) {

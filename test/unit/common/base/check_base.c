@@ -23,7 +23,7 @@ static char *make_text(bool keep)
 {
         CLEANUP(freep) char *text = strdup("x");
 
-        return keep ? TAKE(text) : NULL;
+        return keep ? TAKE(text) : nullptr;
 }
 
 TEST(take_moves_and_cleanup_frees)
@@ -54,8 +54,8 @@ TEST(err_set_and_wrap_format_messages)
         ck_assert_int_eq(err_set(&e, 0, "%s", ""), 0);
         ck_assert_int_eq(err_wrap(&e, -EIO, "read"), -EIO);
         ck_assert_str_eq(e.text, "read"); /* Wrapping an empty message adds no colon. */
-        ck_assert_int_eq(err_set(NULL, -EIO, "%s", "x"), -EIO);
-        ck_assert_int_eq(err_wrap(NULL, -EIO, "%s", "x"), -EIO);
+        ck_assert_int_eq(err_set(nullptr, -EIO, "%s", "x"), -EIO);
+        ck_assert_int_eq(err_wrap(nullptr, -EIO, "%s", "x"), -EIO);
         /* The current message may be passed as a format argument. */
         (void)err_set(&e, 0, "inner");
         (void)err_set(&e, 0, "outer (%s)", e.text);
@@ -210,7 +210,7 @@ static const struct {
 TEST(buf_escapes_json_strings, .rows = ARRAY_LEN(json_texts))
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
-        CLEANUP(json_deletep) cJSON *tree = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
 
         buf_add_json(&b, json_texts[_i].text);
         ck_assert_str_eq(buf_str(&b), json_texts[_i].want);
@@ -278,9 +278,9 @@ TEST(arena_handles_edge_cases)
         char *big;
 
         ck_assert_ptr_null(arena_calloc(a, 0, 8));
-        ck_assert_ptr_null(arena_sort(a, NULL, 0));
-        ck_assert_ptr_null(arena_dup(a, NULL));
-        ck_assert_str_eq(arena_dup_n(a, NULL, 0), "");
+        ck_assert_ptr_null(arena_sort(a, nullptr, 0));
+        ck_assert_ptr_null(arena_dup(a, nullptr));
+        ck_assert_str_eq(arena_dup_n(a, nullptr, 0), "");
         ck_assert_str_eq(arena_dup_n(a, "abc", 2), "ab");
         ck_assert_str_eq(arena_printf(a, "%d%s", 5, "x"), "5x");
         big = arena_calloc(a, 1, 1 << 20);
@@ -292,12 +292,12 @@ TEST(arena_handles_edge_cases)
         ck_assert_str_eq(sorted[2], "a");
         ck_assert_str_eq(sorted[3], "ab");
         ck_assert_str_eq(sorted[4], "b");
-        ck_assert_ptr_null(arena_free(NULL));
+        ck_assert_ptr_null(arena_free(nullptr));
 }
 
 TEST(arena_used_is_size_for_single_block)
 {
-        CLEANUP(arena_freep) struct arena *loose = arena_new(0), *exact = NULL;
+        CLEANUP(arena_freep) struct arena *loose = arena_new(0), *exact = nullptr;
 
         for (int pass = 0; pass < 2; pass++) {
                 struct arena *a = pass == 0 ? loose : exact;
@@ -378,7 +378,7 @@ static cJSON *read_log_line(void)
 {
         const char *text = read_log();
         size_t len = strlen(text);
-        cJSON *tree = NULL;
+        cJSON *tree = nullptr;
 
         ck_assert_uint_ge(len, 2);
         ck_assert_uint_le(len, LOG_LINE_MAX);
@@ -389,13 +389,13 @@ static cJSON *read_log_line(void)
 
 TEST(log_writes_sorted_json_fields)
 {
-        CLEANUP(json_deletep) cJSON *tree = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
         const char *text;
         char want[256];
         int64_t ts;
 
         log_info("pool ignored", F_STR("pool", "go\"ld"), F_INT("free", -5), F_UINT("size", UINT64_MAX),
-                F_BOOL("auto", true), F_STR("none", NULL), F_JSON("raw", "{\"a\":\n1}"), F_ERR(ERR_GONE));
+                F_BOOL("auto", true), F_STR("none", nullptr), F_JSON("raw", "{\"a\":\n1}"), F_ERR(ERR_GONE));
         text = read_log();
         ck_assert_int_eq(json_parse(&tree, text, strlen(text)), 0);
         (void)snprintf(want, sizeof(want),
@@ -408,7 +408,7 @@ TEST(log_writes_sorted_json_fields)
                 strlen(json_str_at(tree, "caller", "")));
         ck_assert_int_eq(json_time(json_str_at(tree, "ts", ""), &ts), 0);
         ck_assert_int_gt(ts, 1700000000);
-        log_info("nothing", F_JSON("raw", NULL));
+        log_info("nothing", F_JSON("raw", nullptr));
         ck_assert_ptr_nonnull(strstr(read_log(), "\"raw\":null"));
         log_info("bare");
         ck_assert_ptr_nonnull(strstr(read_log(), "\"msg\":\"bare\""));
@@ -467,19 +467,19 @@ TEST(log_truncates_long_values)
         plain[sizeof(plain) - 1] = control[sizeof(control) - 1] = bad[sizeof(bad) - 1] =
                 umlauts[sizeof(umlauts) - 1] = '\0';
         for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
-                CLEANUP(json_deletep) cJSON *tree = NULL;
+                CLEANUP(json_deletep) cJSON *tree = nullptr;
 
                 log_info("m", F_STR("a", texts[i]), F_STR("b", texts[i]), F_STR("k", texts[i]),
                         F_STR("z", texts[i]));
                 tree = read_log_line();
                 ck_assert_str_eq(json_str_at(tree, "msg", ""), "m");
                 ck_assert_str_eq(json_str_at(tree, "level", ""), "info");
-                ck_assert_ptr_ne(json_at(tree, "ts"), NULL);
-                ck_assert_ptr_ne(json_at(tree, "caller"), NULL);
+                ck_assert_ptr_ne(json_at(tree, "ts"), nullptr);
+                ck_assert_ptr_ne(json_at(tree, "caller"), nullptr);
                 ck_assert_uint_ge(strlen(json_str_at(tree, "a", "")), 256);
         }
         {
-                CLEANUP(json_deletep) cJSON *tree = NULL;
+                CLEANUP(json_deletep) cJSON *tree = nullptr;
 
                 /* The first field of the line is JSON and cannot be truncated, so the field is dropped. */
                 log_info("m", F_JSON("a", plain), F_INT("b", 5));
@@ -491,7 +491,7 @@ TEST(log_truncates_long_values)
 
 TEST(log_drops_excess_fields)
 {
-        CLEANUP(json_deletep) cJSON *tree = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
         struct log_field fields[60];
         char keys[60][8];
 
@@ -515,7 +515,7 @@ static void *log_long_lines(void *ctx)
         text[sizeof(text) - 1] = '\0';
         for (int i = 0; i < 10; i++)
                 log_info("m", F_STR("a", text), F_STR("b", text));
-        return NULL;
+        return nullptr;
 }
 
 TEST(log_lines_of_threads_do_not_mix)
@@ -525,11 +525,11 @@ TEST(log_lines_of_threads_do_not_mix)
         pthread_t other;
         unsigned n = 0;
 
-        ck_assert_int_eq(pthread_create(&other, NULL, log_long_lines, ys), 0);
+        ck_assert_int_eq(pthread_create(&other, nullptr, log_long_lines, ys), 0);
         (void)log_long_lines(xs);
-        ck_assert_int_eq(pthread_join(other, NULL), 0);
+        ck_assert_int_eq(pthread_join(other, nullptr), 0);
         for (cursor = read_log(); *cursor; n++) {
-                CLEANUP(json_deletep) cJSON *tree = NULL;
+                CLEANUP(json_deletep) cJSON *tree = nullptr;
                 size_t len = strcspn(cursor, "\n");
                 const char *a;
 
@@ -549,11 +549,11 @@ TEST(log_limit_counts_suppressed_lines)
         ck_assert(log_limit_ok(&l, 1000, 500, &suppressed));
         ck_assert_uint_eq(suppressed, 0);
         ck_assert(!log_limit_ok(&l, 1000, 500, &suppressed));
-        ck_assert(!log_limit_ok(&l, 1499, 500, NULL));
+        ck_assert(!log_limit_ok(&l, 1499, 500, nullptr));
         ck_assert_uint_eq(suppressed, 0);
         ck_assert(log_limit_ok(&l, 1500, 500, &suppressed));
         ck_assert_uint_eq(suppressed, 2);
-        ck_assert(log_limit_ok(&l, 5000, 500, NULL));
+        ck_assert(log_limit_ok(&l, 5000, 500, nullptr));
 }
 
 UNIT_MAIN(.setup = log_open, .teardown = log_close);

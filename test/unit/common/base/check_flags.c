@@ -17,23 +17,23 @@ struct options {
 
 static const struct flag_def defs[] = {
         FLAG_STRING("namespace", struct options, ns, "metallb-system", "X_NAMESPACE", "own namespace"),
-        FLAG_BOOL("wan", struct options, wan, NULL, NULL, "use the wide-area timing"),
+        FLAG_BOOL("wan", struct options, wan, nullptr, nullptr, "use the wide-area timing"),
         FLAG_INT("port", struct options, port, "9120", "X_PORT", 0, 65535, "port for metrics"),
-        FLAG_INT("level", struct options, level, NULL, NULL, -3, 3, "how much"),
+        FLAG_INT("level", struct options, level, nullptr, nullptr, -3, 3, "how much"),
         FLAG_BOOL("on", struct options, on, "true", "X_ON", "a bool that is on"),
         FLAG_IGNORED("host", false),
         FLAG_IGNORED("ho", false),
         FLAG_IGNORED("enable-pprof", true),
 };
 
-static const char *env_text; /* The fake environment: one "NAME=value" entry, or NULL. */
+static const char *env_text; /* The fake environment: one "NAME=value" entry, or nullptr. */
 
 static char *fake_env(const char *name)
 {
         size_t n = strlen(name);
 
         if (!env_text || strncmp(env_text, name, n) != 0 || env_text[n] != '=')
-                return NULL;
+                return nullptr;
         return (char *)(uintptr_t)(env_text + n + 1);
 }
 
@@ -46,42 +46,42 @@ static const struct {
         struct options want;
         const char *ignored;
 } good_cases[] = {
-        { "nothing", { NULL }, NULL, { "metallb-system", false, 9120, 0, true }, "" },
-        { "one dash", { "-port=1" }, NULL, { "metallb-system", false, 1, 0, true }, "" },
-        { "two dashes", { "--port=1" }, NULL, { "metallb-system", false, 1, 0, true }, "" },
-        { "value apart", { "--port", "2", "-namespace", "x" }, NULL, { "x", false, 2, 0, true }, "" },
-        { "value looks like a flag", { "--namespace", "-x" }, NULL, { "-x", false, 9120, 0, true }, "" },
-        { "empty value", { "--namespace=" }, NULL, { "", false, 9120, 0, true }, "" },
-        { "value with =", { "--namespace=a=b" }, NULL, { "a=b", false, 9120, 0, true }, "" },
-        { "last wins", { "--port=1", "--port=2" }, NULL, { "metallb-system", false, 2, 0, true }, "" },
-        { "bool", { "--wan" }, NULL, { "metallb-system", true, 9120, 0, true }, "" },
-        { "bool off", { "--wan", "--wan=F", "--on=False" }, NULL, { "metallb-system", false, 9120, 0, false },
-                "" },
-        { "bool takes no next", { "--wan", "false", "--port=1" }, NULL,
+        { "nothing", { nullptr }, nullptr, { "metallb-system", false, 9120, 0, true }, "" },
+        { "one dash", { "-port=1" }, nullptr, { "metallb-system", false, 1, 0, true }, "" },
+        { "two dashes", { "--port=1" }, nullptr, { "metallb-system", false, 1, 0, true }, "" },
+        { "value apart", { "--port", "2", "-namespace", "x" }, nullptr, { "x", false, 2, 0, true }, "" },
+        { "value looks like a flag", { "--namespace", "-x" }, nullptr, { "-x", false, 9120, 0, true }, "" },
+        { "empty value", { "--namespace=" }, nullptr, { "", false, 9120, 0, true }, "" },
+        { "value with =", { "--namespace=a=b" }, nullptr, { "a=b", false, 9120, 0, true }, "" },
+        { "last wins", { "--port=1", "--port=2" }, nullptr, { "metallb-system", false, 2, 0, true }, "" },
+        { "bool", { "--wan" }, nullptr, { "metallb-system", true, 9120, 0, true }, "" },
+        { "bool off", { "--wan", "--wan=F", "--on=False" }, nullptr,
+                { "metallb-system", false, 9120, 0, false }, "" },
+        { "bool takes no next", { "--wan", "false", "--port=1" }, nullptr,
                 { "metallb-system", true, 9120, 0, true }, "all from 'false' on" },
-        { "range ends", { "--port=65535", "--level=-3" }, NULL, { "metallb-system", false, 65535, -3, true },
-                "" },
-        { "hex, octal, binary", { "--port=0x1F", "--level=0b11" }, NULL,
+        { "range ends", { "--port=65535", "--level=-3" }, nullptr,
+                { "metallb-system", false, 65535, -3, true }, "" },
+        { "hex, octal, binary", { "--port=0x1F", "--level=0b11" }, nullptr,
                 { "metallb-system", false, 31, 3, true }, "" },
-        { "octal both ways", { "--port=017", "--level=0o3" }, NULL, { "metallb-system", false, 15, 3, true },
-                "" },
-        { "plus", { "--port=+0" }, NULL, { "metallb-system", false, 0, 0, true }, "" },
-        { "two dashes end", { "--port=1", "--", "--port=2" }, NULL, { "metallb-system", false, 1, 0, true },
-                "all from '--port=2' on" },
-        { "one dash ends", { "-", "--port=2" }, NULL, { "metallb-system", false, 9120, 0, true },
+        { "octal both ways", { "--port=017", "--level=0o3" }, nullptr,
+                { "metallb-system", false, 15, 3, true }, "" },
+        { "plus", { "--port=+0" }, nullptr, { "metallb-system", false, 0, 0, true }, "" },
+        { "two dashes end", { "--port=1", "--", "--port=2" }, nullptr,
+                { "metallb-system", false, 1, 0, true }, "all from '--port=2' on" },
+        { "one dash ends", { "-", "--port=2" }, nullptr, { "metallb-system", false, 9120, 0, true },
                 "all from '-' on" },
-        { "empty argument ends", { "", "--port=2" }, NULL, { "metallb-system", false, 9120, 0, true },
+        { "empty argument ends", { "", "--port=2" }, nullptr, { "metallb-system", false, 9120, 0, true },
                 "all from '' on" },
-        { "environment", { NULL }, "X_NAMESPACE=lb", { "lb", false, 9120, 0, true }, "" },
-        { "environment number", { NULL }, "X_PORT=7472", { "metallb-system", false, 7472, 0, true }, "" },
-        { "environment bool", { NULL }, "X_ON=0", { "metallb-system", false, 9120, 0, false }, "" },
-        { "empty environment", { NULL }, "X_PORT=", { "metallb-system", false, 9120, 0, true }, "" },
+        { "environment", { nullptr }, "X_NAMESPACE=lb", { "lb", false, 9120, 0, true }, "" },
+        { "environment number", { nullptr }, "X_PORT=7472", { "metallb-system", false, 7472, 0, true }, "" },
+        { "environment bool", { nullptr }, "X_ON=0", { "metallb-system", false, 9120, 0, false }, "" },
+        { "empty environment", { nullptr }, "X_PORT=", { "metallb-system", false, 9120, 0, true }, "" },
         { "flag beats environment", { "--port=1" }, "X_PORT=2", { "metallb-system", false, 1, 0, true }, "" },
         { "flag hides environment", { "--port=1" }, "X_PORT=nonsense",
                 { "metallb-system", false, 1, 0, true }, "" },
-        { "ignored flags", { "--host=x", "--enable-pprof", "--ho", "y", "-host", "x", "--ho=2" }, NULL,
+        { "ignored flags", { "--host=x", "--enable-pprof", "--ho", "y", "-host", "x", "--ho=2" }, nullptr,
                 { "metallb-system", false, 9120, 0, true }, "--host, --enable-pprof, --ho" },
-        { "ignored flags and arguments", { "--host=x", "--wan", "true", "--port=1" }, NULL,
+        { "ignored flags and arguments", { "--host=x", "--wan", "true", "--port=1" }, nullptr,
                 { "metallb-system", true, 9120, 0, true }, "--host, all from 'true' on" },
 };
 
@@ -119,33 +119,33 @@ static const struct {
         const char *args[8];
         const char *env, *want;
 } bad_cases[] = {
-        { { "--nope" }, NULL, "flag provided but not defined: -nope" },
-        { { "-nope=1" }, NULL, "flag provided but not defined: -nope" },
-        { { "--por" }, NULL, "flag provided but not defined: -por" },
-        { { "--ports=1" }, NULL, "flag provided but not defined: -ports" },
-        { { "---port=1" }, NULL, "bad flag syntax: ---port=1" },
-        { { "--=1" }, NULL, "bad flag syntax: --=1" },
-        { { "-=1" }, NULL, "bad flag syntax: -=1" },
-        { { "--port" }, NULL, "flag needs an argument: -port" },
-        { { "--host" }, NULL, "flag needs an argument: -host" },
-        { { "--wan=" }, NULL, "invalid boolean value \"\" for flag -wan" },
-        { { "--wan=yes" }, NULL, "invalid boolean value \"yes\" for flag -wan" },
-        { { "--wan=tRUE" }, NULL, "invalid boolean value \"tRUE\" for flag -wan" },
-        { { "--port=" }, NULL, "invalid value \"\" for flag -port: not an integer" },
-        { { "--port=x" }, NULL, "invalid value \"x\" for flag -port: not an integer" },
-        { { "--port=1 " }, NULL, "invalid value \"1 \" for flag -port: not an integer" },
-        { { "--port=0x" }, NULL, "invalid value \"0x\" for flag -port: not an integer" },
-        { { "--port=0x0x10" }, NULL, "invalid value \"0x0x10\" for flag -port: not an integer" },
-        { { "--port=08" }, NULL, "invalid value \"08\" for flag -port: not an integer" },
-        { { "--port=-" }, NULL, "invalid value \"-\" for flag -port: not an integer" },
-        { { "--port=-1" }, NULL, "invalid value \"-1\" for flag -port: must be 0 to 65535" },
-        { { "--port=65536" }, NULL, "invalid value \"65536\" for flag -port: must be 0 to 65535" },
-        { { "--port=2147483648" }, NULL, "invalid value \"2147483648\" for flag -port: not an integer" },
-        { { "--port=99999999999999999999999" }, NULL,
+        { { "--nope" }, nullptr, "flag provided but not defined: -nope" },
+        { { "-nope=1" }, nullptr, "flag provided but not defined: -nope" },
+        { { "--por" }, nullptr, "flag provided but not defined: -por" },
+        { { "--ports=1" }, nullptr, "flag provided but not defined: -ports" },
+        { { "---port=1" }, nullptr, "bad flag syntax: ---port=1" },
+        { { "--=1" }, nullptr, "bad flag syntax: --=1" },
+        { { "-=1" }, nullptr, "bad flag syntax: -=1" },
+        { { "--port" }, nullptr, "flag needs an argument: -port" },
+        { { "--host" }, nullptr, "flag needs an argument: -host" },
+        { { "--wan=" }, nullptr, "invalid boolean value \"\" for flag -wan" },
+        { { "--wan=yes" }, nullptr, "invalid boolean value \"yes\" for flag -wan" },
+        { { "--wan=tRUE" }, nullptr, "invalid boolean value \"tRUE\" for flag -wan" },
+        { { "--port=" }, nullptr, "invalid value \"\" for flag -port: not an integer" },
+        { { "--port=x" }, nullptr, "invalid value \"x\" for flag -port: not an integer" },
+        { { "--port=1 " }, nullptr, "invalid value \"1 \" for flag -port: not an integer" },
+        { { "--port=0x" }, nullptr, "invalid value \"0x\" for flag -port: not an integer" },
+        { { "--port=0x0x10" }, nullptr, "invalid value \"0x0x10\" for flag -port: not an integer" },
+        { { "--port=08" }, nullptr, "invalid value \"08\" for flag -port: not an integer" },
+        { { "--port=-" }, nullptr, "invalid value \"-\" for flag -port: not an integer" },
+        { { "--port=-1" }, nullptr, "invalid value \"-1\" for flag -port: must be 0 to 65535" },
+        { { "--port=65536" }, nullptr, "invalid value \"65536\" for flag -port: must be 0 to 65535" },
+        { { "--port=2147483648" }, nullptr, "invalid value \"2147483648\" for flag -port: not an integer" },
+        { { "--port=99999999999999999999999" }, nullptr,
                 "invalid value \"99999999999999999999999\" for flag -port: not an integer" },
-        { { "--level=4" }, NULL, "invalid value \"4\" for flag -level: must be -3 to 3" },
-        { { NULL }, "X_PORT=tcp", "invalid value \"tcp\" for $X_PORT: not an integer" },
-        { { NULL }, "X_ON=on", "invalid boolean value \"on\" for $X_ON" },
+        { { "--level=4" }, nullptr, "invalid value \"4\" for flag -level: must be -3 to 3" },
+        { { nullptr }, "X_PORT=tcp", "invalid value \"tcp\" for $X_PORT: not an integer" },
+        { { nullptr }, "X_ON=on", "invalid boolean value \"on\" for $X_ON" },
 };
 
 TEST(rejects_invalid_command_lines, .rows = ARRAY_LEN(bad_cases))
@@ -178,7 +178,7 @@ TEST(long_list_of_ignored_flags_is_truncated)
 {
         static char names[40][24];
         static struct flag_def many[ARRAY_LEN(names)];
-        static const struct flag_set big = { many, ARRAY_LEN(names), NULL };
+        static const struct flag_set big = { many, ARRAY_LEN(names), nullptr };
         char args[ARRAY_LEN(names)][32], *argv[ARRAY_LEN(names) + 1] = { args[0] };
         struct flags_result result;
         struct err e = { 0 };
@@ -189,7 +189,7 @@ TEST(long_list_of_ignored_flags_is_truncated)
                 many[i] = (struct flag_def)FLAG_IGNORED(names[i], true);
                 argv[i + 1] = args[i];
         }
-        ck_assert_int_eq(flags_parse(&result, NULL, &big, ARRAY_LEN(names) + 1, argv, &e), 0);
+        ck_assert_int_eq(flags_parse(&result, nullptr, &big, ARRAY_LEN(names) + 1, argv, &e), 0);
         ck_assert_uint_eq(strlen(result.ignored), sizeof(result.ignored) - 1);
 }
 

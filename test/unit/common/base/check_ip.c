@@ -9,35 +9,35 @@
 
 static const struct {
         const char *text;
-        const char *want; /* Canonical form; NULL if the text is malformed. */
+        const char *want; /* Canonical form; nullptr if the text is malformed. */
 } literals[] = {
         { "0.0.0.0", "0.0.0.0" },
         { "1.2.3.4", "1.2.3.4" },
         { "255.255.255.255", "255.255.255.255" },
-        { "", NULL },
-        { ".", NULL },
-        { "1", NULL },
-        { "1.2.3", NULL },
-        { "1.2.3.", NULL },
-        { ".1.2.3", NULL },
-        { "1..2.3", NULL },
-        { "1.2.3.4.", NULL },
-        { "1.2.3.4.5", NULL },
-        { "1.2.3.256", NULL },
-        { "1.2.3.0256", NULL },
-        { "1.2.3.1000", NULL },
-        { "01.2.3.4", NULL },
-        { "1.2.3.04", NULL },
-        { "1.2.3.00", NULL },
-        { "0x1.2.3.4", NULL },
-        { "+1.2.3.4", NULL },
-        { "-1.2.3.4", NULL },
-        { " 1.2.3.4", NULL },
-        { "1.2.3.4 ", NULL },
-        { "1.2.3.4\n", NULL },
-        { "1.2.3.4/32", NULL },
-        { "1.2.3.a", NULL },
-        { "16909060", NULL },
+        { "", nullptr },
+        { ".", nullptr },
+        { "1", nullptr },
+        { "1.2.3", nullptr },
+        { "1.2.3.", nullptr },
+        { ".1.2.3", nullptr },
+        { "1..2.3", nullptr },
+        { "1.2.3.4.", nullptr },
+        { "1.2.3.4.5", nullptr },
+        { "1.2.3.256", nullptr },
+        { "1.2.3.0256", nullptr },
+        { "1.2.3.1000", nullptr },
+        { "01.2.3.4", nullptr },
+        { "1.2.3.04", nullptr },
+        { "1.2.3.00", nullptr },
+        { "0x1.2.3.4", nullptr },
+        { "+1.2.3.4", nullptr },
+        { "-1.2.3.4", nullptr },
+        { " 1.2.3.4", nullptr },
+        { "1.2.3.4 ", nullptr },
+        { "1.2.3.4\n", nullptr },
+        { "1.2.3.4/32", nullptr },
+        { "1.2.3.a", nullptr },
+        { "16909060", nullptr },
         { "::", "::" },
         { "::1", "::1" },
         { "1::", "1::" },
@@ -64,36 +64,36 @@ static const struct {
         { "0:0:0:0:0:ffff:1.2.3.4", "1.2.3.4" },
         { "::ffff:0:0", "0.0.0.0" },
         { "::fffe:1.2.3.4", "::fffe:102:304" },
-        { ":", NULL },
-        { ":::", NULL },
-        { ":1", NULL },
-        { "1:", NULL },
-        { "1:::2", NULL },
-        { "1::2::3", NULL },
-        { "::1::", NULL },
-        { "1:2:3:4:5:6:7", NULL },
-        { "1:2:3:4:5:6:7:8:9", NULL },
-        { "1:2:3:4:5:6:7:8:", NULL },
-        { ":1:2:3:4:5:6:7:8", NULL },
-        { "1:2:3:4:5:6:7:8::", NULL },
-        { "1:2:3:4::5:6:7:8", NULL }, /* "::" must replace at least one group. */
-        { "::1:2:3:4:5:6:7:8", NULL },
-        { "12345::", NULL },
-        { "00001::", NULL },
-        { "g::", NULL },
-        { "::1%eth0", NULL },
-        { "fe80::1%1", NULL },
-        { "[::1]", NULL },
-        { "1:2:3:4:5:6:7:1.2.3.4", NULL },
-        { "1.2.3.4::", NULL },
-        { "::1.2.3", NULL },
-        { "::1.2.3.4.5", NULL },
-        { "::01.2.3.4", NULL },
-        { "::1.2.3.4:5", NULL },
-        { "1:2:3:4:5:1.2.3.4", NULL },
-        { "1:2:3:4:5:6::1.2.3.4", NULL },
-        { " ::1", NULL },
-        { "::1 ", NULL },
+        { ":", nullptr },
+        { ":::", nullptr },
+        { ":1", nullptr },
+        { "1:", nullptr },
+        { "1:::2", nullptr },
+        { "1::2::3", nullptr },
+        { "::1::", nullptr },
+        { "1:2:3:4:5:6:7", nullptr },
+        { "1:2:3:4:5:6:7:8:9", nullptr },
+        { "1:2:3:4:5:6:7:8:", nullptr },
+        { ":1:2:3:4:5:6:7:8", nullptr },
+        { "1:2:3:4:5:6:7:8::", nullptr },
+        { "1:2:3:4::5:6:7:8", nullptr }, /* "::" must replace at least one group. */
+        { "::1:2:3:4:5:6:7:8", nullptr },
+        { "12345::", nullptr },
+        { "00001::", nullptr },
+        { "g::", nullptr },
+        { "::1%eth0", nullptr },
+        { "fe80::1%1", nullptr },
+        { "[::1]", nullptr },
+        { "1:2:3:4:5:6:7:1.2.3.4", nullptr },
+        { "1.2.3.4::", nullptr },
+        { "::1.2.3", nullptr },
+        { "::1.2.3.4.5", nullptr },
+        { "::01.2.3.4", nullptr },
+        { "::1.2.3.4:5", nullptr },
+        { "1:2:3:4:5:1.2.3.4", nullptr },
+        { "1:2:3:4:5:6::1.2.3.4", nullptr },
+        { " ::1", nullptr },
+        { "::1 ", nullptr },
 };
 
 TEST(literal_parses, .rows = ARRAY_LEN(literals))
@@ -155,7 +155,7 @@ TEST(longest_texts_fit)
 
 static const struct {
         const char *text;
-        const char *first, *last; /* NULL if the text is malformed. */
+        const char *first, *last; /* nullptr if the text is malformed. */
         uint64_t count, buggy;
 } ranges[] = {
         { "1.2.3.4/32", "1.2.3.4", "1.2.3.4", 1, 0 },
@@ -191,43 +191,43 @@ static const struct {
         { "::ffff:1.2.3.4-1.2.3.7", "1.2.3.4", "1.2.3.7", 4, 0 },
         { "127.0.0.0/8", "127.0.0.0", "127.255.255.255", 1 << 24, 1 << 17 },
         { "224.0.0.1-240.0.0.1", "224.0.0.1", "240.0.0.1", (1 << 28) + 1, 1 << 21 },
-        { "1.2.3.4", NULL, NULL, 0, 0 },
-        { "fc00::1", NULL, NULL, 0, 0 },
-        { "", NULL, NULL, 0, 0 },
-        { " 1.2.3.0/24", NULL, NULL, 0, 0 },
-        { "1.2.3.0/24 ", NULL, NULL, 0, 0 },
-        { "1.2.3.0/33", NULL, NULL, 0, 0 },
-        { "1.2.3.0/99999999999999999999", NULL, NULL, 0, 0 },
-        { "1.2.3.0/", NULL, NULL, 0, 0 },
-        { "/24", NULL, NULL, 0, 0 },
-        { "/", NULL, NULL, 0, 0 },
-        { "1.2.3.0/24/24", NULL, NULL, 0, 0 },
-        { "1.2.3.0/+24", NULL, NULL, 0, 0 },
-        { "1.2.3.0/2 4", NULL, NULL, 0, 0 },
-        { "1.2.3.0/0x18", NULL, NULL, 0, 0 },
-        { "1.2.3.0/255.255.255.0", NULL, NULL, 0, 0 },
-        { "01.2.3.4/32", NULL, NULL, 0, 0 },
-        { "1.2.3/24", NULL, NULL, 0, 0 },
-        { "fc00::/129", NULL, NULL, 0, 0 },
-        { "::ffff:1.2.3.0/129", NULL, NULL, 0, 0 },
-        { V4_MAPPED_SHORT, NULL, NULL, 0, 0 },
-        { "::ffff:1.2.3.0/24", NULL, NULL, 0, 0 },
-        { "1.2.3.0-7", NULL, NULL, 0, 0 },
-        { "1.2.3.4-", NULL, NULL, 0, 0 },
-        { "-1.2.3.4", NULL, NULL, 0, 0 },
-        { "-", NULL, NULL, 0, 0 },
-        { " - ", NULL, NULL, 0, 0 },
-        { "a-b-c", NULL, NULL, 0, 0 },
-        { "1.2.3.0-1.2.3.4-1.2.3.9", NULL, NULL, 0, 0 },
-        { "1.2.3.0/-1", NULL, NULL, 0, 0 },
-        { "1.2.3.0/24-1.2.4.0/24", NULL, NULL, 0, 0 },
-        { "1.2.3.0/24,1.2.4.0/24", NULL, NULL, 0, 0 },
-        { "1.2.3.9-1.2.3.1", NULL, NULL, 0, 0 },
-        { "1.2.3.4-fc00::1", NULL, NULL, 0, 0 },
-        { "fc00::1-1.2.3.4", NULL, NULL, 0, 0 },
-        { "fe80::1%eth0-fe80::2%eth0", NULL, NULL, 0, 0 },
-        { "fe80::1%eth0/64", NULL, NULL, 0, 0 },
-        { "1.2.3. 4-1.2.3.5", NULL, NULL, 0, 0 },
+        { "1.2.3.4", nullptr, nullptr, 0, 0 },
+        { "fc00::1", nullptr, nullptr, 0, 0 },
+        { "", nullptr, nullptr, 0, 0 },
+        { " 1.2.3.0/24", nullptr, nullptr, 0, 0 },
+        { "1.2.3.0/24 ", nullptr, nullptr, 0, 0 },
+        { "1.2.3.0/33", nullptr, nullptr, 0, 0 },
+        { "1.2.3.0/99999999999999999999", nullptr, nullptr, 0, 0 },
+        { "1.2.3.0/", nullptr, nullptr, 0, 0 },
+        { "/24", nullptr, nullptr, 0, 0 },
+        { "/", nullptr, nullptr, 0, 0 },
+        { "1.2.3.0/24/24", nullptr, nullptr, 0, 0 },
+        { "1.2.3.0/+24", nullptr, nullptr, 0, 0 },
+        { "1.2.3.0/2 4", nullptr, nullptr, 0, 0 },
+        { "1.2.3.0/0x18", nullptr, nullptr, 0, 0 },
+        { "1.2.3.0/255.255.255.0", nullptr, nullptr, 0, 0 },
+        { "01.2.3.4/32", nullptr, nullptr, 0, 0 },
+        { "1.2.3/24", nullptr, nullptr, 0, 0 },
+        { "fc00::/129", nullptr, nullptr, 0, 0 },
+        { "::ffff:1.2.3.0/129", nullptr, nullptr, 0, 0 },
+        { V4_MAPPED_SHORT, nullptr, nullptr, 0, 0 },
+        { "::ffff:1.2.3.0/24", nullptr, nullptr, 0, 0 },
+        { "1.2.3.0-7", nullptr, nullptr, 0, 0 },
+        { "1.2.3.4-", nullptr, nullptr, 0, 0 },
+        { "-1.2.3.4", nullptr, nullptr, 0, 0 },
+        { "-", nullptr, nullptr, 0, 0 },
+        { " - ", nullptr, nullptr, 0, 0 },
+        { "a-b-c", nullptr, nullptr, 0, 0 },
+        { "1.2.3.0-1.2.3.4-1.2.3.9", nullptr, nullptr, 0, 0 },
+        { "1.2.3.0/-1", nullptr, nullptr, 0, 0 },
+        { "1.2.3.0/24-1.2.4.0/24", nullptr, nullptr, 0, 0 },
+        { "1.2.3.0/24,1.2.4.0/24", nullptr, nullptr, 0, 0 },
+        { "1.2.3.9-1.2.3.1", nullptr, nullptr, 0, 0 },
+        { "1.2.3.4-fc00::1", nullptr, nullptr, 0, 0 },
+        { "fc00::1-1.2.3.4", nullptr, nullptr, 0, 0 },
+        { "fe80::1%eth0-fe80::2%eth0", nullptr, nullptr, 0, 0 },
+        { "fe80::1%eth0/64", nullptr, nullptr, 0, 0 },
+        { "1.2.3. 4-1.2.3.5", nullptr, nullptr, 0, 0 },
 };
 
 TEST(range_parses, .rows = ARRAY_LEN(ranges))
@@ -241,9 +241,9 @@ TEST(range_parses, .rows = ARRAY_LEN(ranges))
         if (!ranges[_i].first) {
                 ck_assert_int_eq(ip_range_parse(&r, ranges[_i].text, &e), ERR_MALFORMED);
                 ck_assert_mem_eq(&r, &untouched, sizeof(r));
-                ck_assert_msg(
-                        strstr(e.text, ranges[_i].text) != NULL, "words do not name the entry: %s", e.text);
-                ck_assert_int_eq(ip_range_parse(&r, ranges[_i].text, NULL), ERR_MALFORMED);
+                ck_assert_msg(strstr(e.text, ranges[_i].text) != nullptr, "words do not name the entry: %s",
+                        e.text);
+                ck_assert_int_eq(ip_range_parse(&r, ranges[_i].text, nullptr), ERR_MALFORMED);
                 return;
         }
         ck_assert_msg(ip_range_parse(&r, ranges[_i].text, &e) == 0, "%s", e.text);
@@ -262,9 +262,9 @@ TEST(error_suggests_cidr_for_single_address)
         ck_assert_int_eq(ip_range_parse(&r, "1.2.3.4", &e), ERR_MALFORMED);
         ck_assert_str_eq(e.text, "invalid CIDR \"1.2.3.4\": write a single IP as 1.2.3.4/32");
         ck_assert_int_eq(ip_range_parse(&r, "fc00::1", &e), ERR_MALFORMED);
-        ck_assert_ptr_ne(strstr(e.text, "fc00::1/128"), NULL);
+        ck_assert_ptr_ne(strstr(e.text, "fc00::1/128"), nullptr);
         ck_assert_int_eq(ip_range_parse(&r, "::ffff:1.2.3.4", &e), ERR_MALFORMED);
-        ck_assert_ptr_ne(strstr(e.text, "::ffff:1.2.3.4/128"), NULL);
+        ck_assert_ptr_ne(strstr(e.text, "::ffff:1.2.3.4/128"), nullptr);
 }
 
 static const struct {
@@ -303,7 +303,7 @@ TEST(long_input_is_truncated_in_message)
         ck_assert_int_eq(ip_range_parse(&r, text, &e), ERR_MALFORMED);
         text[2000] = '-';
         ck_assert_int_eq(ip_range_parse(&r, text, &e), ERR_MALFORMED);
-        ck_assert_ptr_ne(strstr(e.text, "invalid start IP"), NULL);
+        ck_assert_ptr_ne(strstr(e.text, "invalid start IP"), nullptr);
         text[2000] = '/';
         ck_assert_int_eq(ip_range_parse(&r, text, &e), ERR_MALFORMED);
         ck_assert_uint_lt(strlen(e.text), sizeof(e.text));
@@ -336,7 +336,7 @@ TEST(prefix_contains_its_addresses, .rows = ARRAY_LEN(members))
         struct ip_range r;
         struct ip ip;
 
-        ck_assert_int_eq(ip_prefix_parse(&p, members[_i].prefix, NULL), 0);
+        ck_assert_int_eq(ip_prefix_parse(&p, members[_i].prefix, nullptr), 0);
         ck_assert_int_eq(ip_parse(&ip, members[_i].ip), 0);
         ck_assert_int_eq(ip_prefix_has(&p, &ip), members[_i].want);
         r = ip_prefix_range(&p);
@@ -376,8 +376,8 @@ TEST(detects_overlapping_ranges, .rows = ARRAY_LEN(overlaps))
 {
         struct ip_range a, b;
 
-        ck_assert_int_eq(ip_range_parse(&a, overlaps[_i].a, NULL), 0);
-        ck_assert_int_eq(ip_range_parse(&b, overlaps[_i].b, NULL), 0);
+        ck_assert_int_eq(ip_range_parse(&a, overlaps[_i].a, nullptr), 0);
+        ck_assert_int_eq(ip_range_parse(&b, overlaps[_i].b, nullptr), 0);
         ck_assert_int_eq(ip_range_overlaps(&a, &b), overlaps[_i].want);
         ck_assert_int_eq(ip_range_overlaps(&b, &a), overlaps[_i].want);
 }

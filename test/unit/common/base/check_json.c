@@ -85,7 +85,7 @@ TEST(parses_or_rejects_document, .rows = ARRAY_LEN(documents))
 TEST(nul_byte_is_rejected)
 {
         static const char hidden[] = "{\"a\":1}\0{\"a\":2}", in_text[] = "{\"a\":\"b\0c\"}";
-        cJSON *tree = NULL;
+        cJSON *tree = nullptr;
 
         ck_assert_int_eq(json_parse(&tree, hidden, sizeof(hidden) - 1), ERR_MALFORMED);
         ck_assert_int_eq(json_parse(&tree, in_text, sizeof(in_text) - 1), ERR_MALFORMED);
@@ -109,7 +109,7 @@ static const struct {
 
 TEST(parses_concatenated_documents, .rows = ARRAY_LEN(sequences))
 {
-        CLEANUP(json_deletep) cJSON *tree = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
         int r = json_parse_all(&tree, sequences[_i].text, strlen(sequences[_i].text));
 
         ck_assert_int_eq(r < 0 ? r : cJSON_GetArraySize(tree), sequences[_i].n);
@@ -135,8 +135,8 @@ static const struct {
 
 TEST(nul_escape_becomes_replacement_character, .rows = ARRAY_LEN(nul_escapes))
 {
-        CLEANUP(json_deletep) cJSON *tree = NULL;
-        const char *text = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
+        const char *text = nullptr;
 
         ck_assert_int_eq(json_parse(&tree, nul_escapes[_i].json, strlen(nul_escapes[_i].json)), 0);
         ck_assert_int_eq(json_str(tree, "k", &text), 0);
@@ -145,7 +145,7 @@ TEST(nul_escape_becomes_replacement_character, .rows = ARRAY_LEN(nul_escapes))
 
 TEST(syntax_error_is_malformed_whatever_errno_holds)
 {
-        cJSON *tree = NULL;
+        cJSON *tree = nullptr;
 
         errno = ENOMEM;
         ck_assert_int_eq(json_parse(&tree, "{\"a\":[}", 7), ERR_MALFORMED);
@@ -191,7 +191,7 @@ static const struct {
 
 TEST(accessors_check_the_type, .rows = ARRAY_LEN(accesses))
 {
-        CLEANUP(json_deletep) cJSON *tree = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
         const cJSON *obj, *arr;
         const char *str = "default", *key = accesses[_i].key;
         const int *want = accesses[_i].want;
@@ -211,12 +211,12 @@ TEST(accessors_check_the_type, .rows = ARRAY_LEN(accesses))
         ck_assert_int_eq(i == 99, want[INT] < 0);
         ck_assert_int_eq(obj == tree, want[OBJ] < 0);
         ck_assert_int_eq(arr == tree, want[ARR] < 0);
-        ck_assert_int_eq(json_str(NULL, key, &str), -ENOENT);
+        ck_assert_int_eq(json_str(nullptr, key, &str), -ENOENT);
 }
 
 TEST(accessors_return_the_values)
 {
-        CLEANUP(json_deletep) cJSON *tree = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
         const char *str;
         int64_t i;
         bool b;
@@ -238,23 +238,23 @@ TEST(accessors_return_the_values)
 }
 
 static const struct {
-        const char *path, *want; /* want is NULL if the fallback is expected. */
+        const char *path, *want; /* want is nullptr if the fallback is expected. */
 } paths[] = {
         { "a", "top" },
         { "spec.b", "below" },
         { "spec.deep.c", "bottom" },
-        { "spec.num", NULL },
-        { "spec.nil", NULL },
-        { "spec.nil.c", NULL },
-        { "spec.deep", NULL },
-        { "spec.deep.c.d", NULL },
-        { "spec.dee", NULL },
-        { "spec.deeper", NULL },
-        { "spec", NULL },
-        { "spec.", NULL },
-        { ".a", NULL },
-        { "", NULL },
-        { "arr.0", NULL },
+        { "spec.num", nullptr },
+        { "spec.nil", nullptr },
+        { "spec.nil.c", nullptr },
+        { "spec.deep", nullptr },
+        { "spec.deep.c.d", nullptr },
+        { "spec.dee", nullptr },
+        { "spec.deeper", nullptr },
+        { "spec", nullptr },
+        { "spec.", nullptr },
+        { ".a", nullptr },
+        { "", nullptr },
+        { "arr.0", nullptr },
 };
 
 TEST(looks_up_dotted_paths, .rows = ARRAY_LEN(paths))
@@ -262,12 +262,12 @@ TEST(looks_up_dotted_paths, .rows = ARRAY_LEN(paths))
         static const char text[] =
                 "{\"a\":\"top\",\"spec\":{\"b\":\"below\",\"num\":5,\"nil\":null,\"deep\":{\"c\":"
                 "\"bottom\"}},\"arr\":[\"x\"]}";
-        CLEANUP(json_deletep) cJSON *tree = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
 
         ck_assert_int_eq(json_parse(&tree, text, strlen(text)), 0);
         ck_assert_str_eq(
                 json_str_at(tree, paths[_i].path, "fallback"), paths[_i].want ? paths[_i].want : "fallback");
-        ck_assert_ptr_null(json_str_at(NULL, paths[_i].path, NULL));
+        ck_assert_ptr_null(json_str_at(nullptr, paths[_i].path, nullptr));
         ck_assert_ptr_null(json_at(tree, "spec.nil"));
         ck_assert_ptr_nonnull(json_at(tree, "spec.num"));
 }

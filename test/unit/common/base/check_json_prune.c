@@ -7,12 +7,12 @@
 #include "common/base/json_prune.h"
 #include "test/lib/unit.h"
 
-static const struct json_mask inner[] = { { .key = "x" }, { .key = "p.*" }, { .key = NULL } };
+static const struct json_mask inner[] = { { .key = "x" }, { .key = "p.*" }, { .key = nullptr } };
 static const struct json_mask members[] = {
         { .key = "a", .max_text = 4 },
         { .key = "list", .members = inner, .max_items = 2 },
         { .key = "map", .members = inner, .max_members = 2 },
-        { .key = NULL },
+        { .key = nullptr },
 };
 static const struct json_mask root = { .members = members };
 

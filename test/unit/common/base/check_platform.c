@@ -36,7 +36,7 @@ TEST(http_dates_after_2038)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
 
-        http_response_head(&out, 200, NULL, 0, true, YEAR_2100);
+        http_response_head(&out, 200, nullptr, 0, true, YEAR_2100);
         ck_assert(buf_ok(&out));
         ck_assert_msg(strstr(out.p, "Date: Fri, 01 Jan 2100 00:00:00 GMT\r\n"), "%s", out.p);
 }

@@ -56,12 +56,12 @@ static int checked_height(const struct tree_node *n, const struct tree_node *par
 
 static void check_against_reference(const struct tree *t, struct elem *all)
 {
-        struct tree_node *n = tree_first(t), *last = NULL;
+        struct tree_node *n = tree_first(t), *last = nullptr;
         size_t count = 0;
 
-        checked_height(t->root, NULL);
+        checked_height(t->root, nullptr);
         for (int k = 0; k < N_KEYS; k++) {
-                struct tree_node *at_least = NULL, *at_most = NULL;
+                struct tree_node *at_least = nullptr, *at_most = nullptr;
 
                 for (int i = k; i < N_KEYS && !at_least; i++)
                         if (all[i].in_tree)
@@ -71,7 +71,7 @@ static void check_against_reference(const struct tree *t, struct elem *all)
                                 at_most = &all[i].node;
                 MUST(tree_at_least(t, &k, key_cmp) == at_least);
                 MUST(tree_at_most(t, &k, key_cmp) == at_most);
-                MUST(tree_find(t, &k, key_cmp) == (all[k].in_tree ? &all[k].node : NULL));
+                MUST(tree_find(t, &k, key_cmp) == (all[k].in_tree ? &all[k].node : nullptr));
                 if (!all[k].in_tree)
                         continue;
                 MUST(n == &all[k].node);
@@ -80,7 +80,7 @@ static void check_against_reference(const struct tree *t, struct elem *all)
                 n = tree_next(n);
                 count++;
         }
-        MUST(n == NULL);
+        MUST(n == nullptr);
         MUST(tree_last(t) == last);
         MUST(t->n == count);
 }
@@ -107,7 +107,7 @@ TEST(random_operations_match_reference, .rows = ARRAY_LEN(workloads))
                         struct elem duplicate = { .key = e->key };
 
                         n = tree_insert(&t, e->in_tree ? &duplicate.node : &e->node, elem_cmp);
-                        ck_assert_ptr_eq(n, e->in_tree ? &e->node : NULL);
+                        ck_assert_ptr_eq(n, e->in_tree ? &e->node : nullptr);
                         e->in_tree = true;
                 } else if (e->in_tree) {
                         tree_remove(&t, &e->node);
@@ -140,7 +140,7 @@ TEST(sorted_insertion_stays_balanced, .rows = 2)
                 ck_assert_ptr_null(tree_insert(&t, &all[i].node, elem_cmp));
         }
         /* The height of an AVL tree is at most 1.44 log2(n). */
-        ck_assert_int_le(checked_height(t.root, NULL), 17);
+        ck_assert_int_le(checked_height(t.root, nullptr), 17);
         TREE_FOREACH (n, &t)
                 ck_assert_int_eq(container_of(n, struct elem, node)->key, want++ + (_i ? 1 : 0));
         free(all);

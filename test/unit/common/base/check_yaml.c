@@ -12,69 +12,70 @@
 
 static const struct {
         const char *yaml;
-        const char *json; /* Expected result as compact JSON; NULL if an error is expected. */
+        const char *json; /* Expected result as compact JSON; nullptr if an error is expected. */
         const char *message; /* Substring of the expected error message. */
 } documents[] = {
-        { "", "null", NULL },
-        { "---\n", "null", NULL },
-        { "# only a comment\n", "null", NULL },
-        { "a: b", "{\"a\":\"b\"}", NULL },
-        { "a: b\r\nc: d\r\n", "{\"a\":\"b\",\"c\":\"d\"}", NULL },
+        { "", "null", nullptr },
+        { "---\n", "null", nullptr },
+        { "# only a comment\n", "null", nullptr },
+        { "a: b", "{\"a\":\"b\"}", nullptr },
+        { "a: b\r\nc: d\r\n", "{\"a\":\"b\",\"c\":\"d\"}", nullptr },
         { "\xef\xbb\xbf"
           "a: b",
-                "{\"a\":\"b\"}", NULL },
-        { "%YAML 1.1\n---\na: b\n...\n", "{\"a\":\"b\"}", NULL },
-        { "{\"a\": [1, 2.5, true, null, \"x\"]}", "{\"a\":[1,2.5,true,null,\"x\"]}", NULL },
+                "{\"a\":\"b\"}", nullptr },
+        { "%YAML 1.1\n---\na: b\n...\n", "{\"a\":\"b\"}", nullptr },
+        { "{\"a\": [1, 2.5, true, null, \"x\"]}", "{\"a\":[1,2.5,true,null,\"x\"]}", nullptr },
         { "announcedInterfacesToExclude: [\"^docker.*\", \"^cbr.*\"]",
-                "{\"announcedInterfacesToExclude\":[\"^docker.*\",\"^cbr.*\"]}", NULL },
+                "{\"announcedInterfacesToExclude\":[\"^docker.*\",\"^cbr.*\"]}", nullptr },
         { "announcedInterfacesToExclude:\n- ^docker.*\n- ^cbr.*\n",
-                "{\"announcedInterfacesToExclude\":[\"^docker.*\",\"^cbr.*\"]}", NULL },
-        { "- a\n- - b\n  - c\n-\n- d: e\n", "[\"a\",[\"b\",\"c\"],null,{\"d\":\"e\"}]", NULL },
-        { "a: |\n  one\n  two\nb: >-\n  one\n  two\n", "{\"a\":\"one\\ntwo\\n\",\"b\":\"one two\"}", NULL },
-        { "a: 'it''s'\nb: \"tab\\t\\u00e4\"", "{\"a\":\"it's\",\"b\":\"tab\\t\xc3\xa4\"}", NULL },
-        { "1: a\ntrue: b\n'': c", "{\"1\":\"a\",\"true\":\"b\",\"\":\"c\"}", NULL },
-        { "\"<<\": x", "{\"<<\":\"x\"}", NULL },
-        { "a: &x [1, 2]\nb: *x\nc: *x", "{\"a\":[1,2],\"b\":[1,2],\"c\":[1,2]}", NULL },
-        { "a: &x 1\nb: &x 2\nc: *x", "{\"a\":1,\"b\":2,\"c\":2}", NULL },
-        { "a: &x {k: &y v}\nb: *y\nc: *x", "{\"a\":{\"k\":\"v\"},\"b\":\"v\",\"c\":{\"k\":\"v\"}}", NULL },
+                "{\"announcedInterfacesToExclude\":[\"^docker.*\",\"^cbr.*\"]}", nullptr },
+        { "- a\n- - b\n  - c\n-\n- d: e\n", "[\"a\",[\"b\",\"c\"],null,{\"d\":\"e\"}]", nullptr },
+        { "a: |\n  one\n  two\nb: >-\n  one\n  two\n", "{\"a\":\"one\\ntwo\\n\",\"b\":\"one two\"}",
+                nullptr },
+        { "a: 'it''s'\nb: \"tab\\t\\u00e4\"", "{\"a\":\"it's\",\"b\":\"tab\\t\xc3\xa4\"}", nullptr },
+        { "1: a\ntrue: b\n'': c", "{\"1\":\"a\",\"true\":\"b\",\"\":\"c\"}", nullptr },
+        { "\"<<\": x", "{\"<<\":\"x\"}", nullptr },
+        { "a: &x [1, 2]\nb: *x\nc: *x", "{\"a\":[1,2],\"b\":[1,2],\"c\":[1,2]}", nullptr },
+        { "a: &x 1\nb: &x 2\nc: *x", "{\"a\":1,\"b\":2,\"c\":2}", nullptr },
+        { "a: &x {k: &y v}\nb: *y\nc: *x", "{\"a\":{\"k\":\"v\"},\"b\":\"v\",\"c\":{\"k\":\"v\"}}", nullptr },
         { "!!map {a: !!seq [!!str 1, !!int 2, !!float 3, !!bool yes, !!null ~, ! 4]}",
-                "{\"a\":[\"1\",2,3,true,null,\"4\"]}", NULL },
-        { "a: !!int \"5\"", "{\"a\":5}", NULL },
-        { "a: b: c", NULL, "line 1: " },
-        { "ok: 1\n\tbad: 2", NULL, "line 2: " },
-        { "a: [1, 2", NULL, "while parsing a flow sequence" },
-        { "a: \"x", NULL, "line 1: " },
-        { "a: 'x\n", NULL, "line " },
-        { "a: @x", NULL, "line 1: " },
-        { "a: \x01", NULL, "control characters" },
-        { "a: \xff\xfe", NULL, "UTF-8" },
-        { "a: 1\nb: 2\na: 3", NULL, "line 1: key \"a\" appears twice" },
-        { "x:\n  b: 1\n  'b': 2", NULL, "line 2: key \"b\" appears twice" },
-        { "1: a\n\"1\": b", NULL, "key \"1\" appears twice" },
-        { "b:\n  <<: {a: 1}", NULL, "line 2: merge keys" },
-        { "[a]: b", NULL, "a mapping key must be a string" },
-        { "? {a: b}\n: c", NULL, "a mapping key must be a string" },
-        { "a: &x 1\n*x : c", NULL, "a mapping key must be a string" },
-        { "a: *x", NULL, "line 1: an alias refers to an undefined anchor" },
-        { "a: &x [*x]", NULL, "an alias refers to an undefined anchor" },
-        { "a: \"x\\0y\"", NULL, "NUL character" },
-        { "\"x\\0y\": a", NULL, "NUL character" },
-        { "a: .inf", NULL, "not finite" },
-        { "a: -.Inf", NULL, "not finite" },
-        { "a: .nan", NULL, "not finite" },
-        { "a: !foo x", NULL, "the tag is unsupported" },
-        { "a: !!binary aGk=", NULL, "the tag is unsupported" },
-        { "a: !!set {b}", NULL, "the tag is unsupported" },
-        { "a: !!int x", NULL, "the tag is unsupported" },
-        { "a: !!int 1.5", NULL, "the tag is unsupported" },
-        { "a: !!bool 1", NULL, "the tag is unsupported" },
-        { "a: !!null x", NULL, "the tag is unsupported" },
-        { "a: 1\n---\nb: 2", NULL, "more than one document" },
+                "{\"a\":[\"1\",2,3,true,null,\"4\"]}", nullptr },
+        { "a: !!int \"5\"", "{\"a\":5}", nullptr },
+        { "a: b: c", nullptr, "line 1: " },
+        { "ok: 1\n\tbad: 2", nullptr, "line 2: " },
+        { "a: [1, 2", nullptr, "while parsing a flow sequence" },
+        { "a: \"x", nullptr, "line 1: " },
+        { "a: 'x\n", nullptr, "line " },
+        { "a: @x", nullptr, "line 1: " },
+        { "a: \x01", nullptr, "control characters" },
+        { "a: \xff\xfe", nullptr, "UTF-8" },
+        { "a: 1\nb: 2\na: 3", nullptr, "line 1: key \"a\" appears twice" },
+        { "x:\n  b: 1\n  'b': 2", nullptr, "line 2: key \"b\" appears twice" },
+        { "1: a\n\"1\": b", nullptr, "key \"1\" appears twice" },
+        { "b:\n  <<: {a: 1}", nullptr, "line 2: merge keys" },
+        { "[a]: b", nullptr, "a mapping key must be a string" },
+        { "? {a: b}\n: c", nullptr, "a mapping key must be a string" },
+        { "a: &x 1\n*x : c", nullptr, "a mapping key must be a string" },
+        { "a: *x", nullptr, "line 1: an alias refers to an undefined anchor" },
+        { "a: &x [*x]", nullptr, "an alias refers to an undefined anchor" },
+        { "a: \"x\\0y\"", nullptr, "NUL character" },
+        { "\"x\\0y\": a", nullptr, "NUL character" },
+        { "a: .inf", nullptr, "not finite" },
+        { "a: -.Inf", nullptr, "not finite" },
+        { "a: .nan", nullptr, "not finite" },
+        { "a: !foo x", nullptr, "the tag is unsupported" },
+        { "a: !!binary aGk=", nullptr, "the tag is unsupported" },
+        { "a: !!set {b}", nullptr, "the tag is unsupported" },
+        { "a: !!int x", nullptr, "the tag is unsupported" },
+        { "a: !!int 1.5", nullptr, "the tag is unsupported" },
+        { "a: !!bool 1", nullptr, "the tag is unsupported" },
+        { "a: !!null x", nullptr, "the tag is unsupported" },
+        { "a: 1\n---\nb: 2", nullptr, "more than one document" },
 };
 
 TEST(parses_or_rejects_document, .rows = ARRAY_LEN(documents), .timeout_s = 30)
 {
-        CLEANUP(json_deletep) cJSON *tree = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
         size_t len = strlen(documents[_i].yaml);
         char *exact = malloc(len > 0 ? len : 1), *text;
         struct err e = { 0 };
@@ -87,8 +88,8 @@ TEST(parses_or_rejects_document, .rows = ARRAY_LEN(documents), .timeout_s = 30)
         if (!documents[_i].json) {
                 ck_assert_msg(r == ERR_MALFORMED, "%s: got %d", documents[_i].yaml, r);
                 ck_assert_ptr_null(tree);
-                ck_assert_msg(strstr(e.text, documents[_i].message) != NULL, "%s", e.text);
-                ck_assert_int_eq(yaml_parse(&tree, documents[_i].yaml, len, NULL), ERR_MALFORMED);
+                ck_assert_msg(strstr(e.text, documents[_i].message) != nullptr, "%s", e.text);
+                ck_assert_int_eq(yaml_parse(&tree, documents[_i].yaml, len, nullptr), ERR_MALFORMED);
                 return;
         }
         ck_assert_msg(r == 0, "%s: %s", documents[_i].yaml, e.text);
@@ -100,17 +101,17 @@ TEST(parses_or_rejects_document, .rows = ARRAY_LEN(documents), .timeout_s = 30)
 /* Each scalar is parsed both plain and quoted. The quoted form must always give a string. */
 static const struct {
         const char *text;
-        const char *json; /* Expected JSON of the plain form; NULL for a string. */
+        const char *json; /* Expected JSON of the plain form; nullptr for a string. */
 } scalars[] = {
-        { "x", NULL },
+        { "x", nullptr },
         { "~", "null" },
         { "null", "null" },
         { "Null", "null" },
-        { "nULL", NULL },
+        { "nULL", nullptr },
         { "true", "true" },
         { "True", "true" },
         { "TRUE", "true" },
-        { "tRUE", NULL },
+        { "tRUE", nullptr },
         { "yes", "true" },
         { "on", "true" },
         { "y", "true" },
@@ -118,7 +119,7 @@ static const struct {
         { "No", "false" },
         { "n", "false" },
         { "false", "false" },
-        { "truex", NULL },
+        { "truex", nullptr },
         { "0", "0" },
         { "-0", "0" },
         { "+7", "7" },
@@ -133,14 +134,14 @@ static const struct {
         { "017", "15" },
         { "08", "8" }, /* Not valid octal, but a valid float. */
         { "00", "0" },
-        { "0x", NULL },
-        { "0xg", NULL },
-        { "0x0x10", NULL }, /* strtoull() would skip the second prefix. */
-        { "-0X0X10", NULL },
-        { "0b0b1", NULL },
-        { "0b12", NULL },
-        { "0b2", NULL },
-        { "0o8", NULL },
+        { "0x", nullptr },
+        { "0xg", nullptr },
+        { "0x0x10", nullptr }, /* strtoull() would skip the second prefix. */
+        { "-0X0X10", nullptr },
+        { "0b0b1", nullptr },
+        { "0b12", nullptr },
+        { "0b2", nullptr },
+        { "0o8", nullptr },
         { "1.5", "1.5" },
         { "-1.5e3", "-1500" },
         { "1e3", "1000" },
@@ -148,35 +149,35 @@ static const struct {
         { "1.", "1" },
         { ".5", "0.5" },
         { "+.5", "0.5" },
-        { "1e", NULL },
-        { "1e+", NULL },
-        { ".", NULL },
-        { "+", NULL },
-        { "-x", NULL },
-        { "e3", NULL },
-        { "1.2.3", NULL },
-        { "1.2.3.4", NULL },
-        { "10:30", NULL },
-        { "2026-11-22", NULL },
-        { "2026-11-22T01:02:03Z", NULL },
-        { "192.0.2.0/24", NULL },
-        { "fc00::1", NULL },
-        { "0x1.8p1", NULL }, /* A hex float, which C's strtod() would accept. */
-        { "1e999", NULL },
-        { "infinity", NULL },
-        { "nan", NULL },
+        { "1e", nullptr },
+        { "1e+", nullptr },
+        { ".", nullptr },
+        { "+", nullptr },
+        { "-x", nullptr },
+        { "e3", nullptr },
+        { "1.2.3", nullptr },
+        { "1.2.3.4", nullptr },
+        { "10:30", nullptr },
+        { "2026-11-22", nullptr },
+        { "2026-11-22T01:02:03Z", nullptr },
+        { "192.0.2.0/24", nullptr },
+        { "fc00::1", nullptr },
+        { "0x1.8p1", nullptr }, /* A hex float, which C's strtod() would accept. */
+        { "1e999", nullptr },
+        { "infinity", nullptr },
+        { "nan", nullptr },
 };
 
 TEST(resolves_plain_scalars, .rows = ARRAY_LEN(scalars), .timeout_s = 30)
 {
-        CLEANUP(json_deletep) cJSON *tree = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
         char yaml[128], want[128], *text;
 
         (void)snprintf(yaml, sizeof(yaml), "p: %s\nq: \"%s\"", scalars[_i].text, scalars[_i].text);
         (void)snprintf(want, sizeof(want), "{\"p\":%s%s%s,\"q\":\"%s\"}", scalars[_i].json ? "" : "\"",
                 scalars[_i].json ? scalars[_i].json : scalars[_i].text, scalars[_i].json ? "" : "\"",
                 scalars[_i].text);
-        ck_assert_int_eq(yaml_parse(&tree, yaml, strlen(yaml), NULL), 0);
+        ck_assert_int_eq(yaml_parse(&tree, yaml, strlen(yaml), nullptr), 0);
         text = cJSON_PrintUnformatted(tree);
         ck_assert_str_eq(text, want);
         free(text);
@@ -185,10 +186,10 @@ TEST(resolves_plain_scalars, .rows = ARRAY_LEN(scalars), .timeout_s = 30)
 /* Not a row of the table above, because only some versions of cJSON print the sign of a zero. */
 TEST(resolves_negative_zero, .timeout_s = 30)
 {
-        CLEANUP(json_deletep) cJSON *tree = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
         const cJSON *p;
 
-        ck_assert_int_eq(yaml_parse(&tree, "p: -0.0", 7, NULL), 0);
+        ck_assert_int_eq(yaml_parse(&tree, "p: -0.0", 7, nullptr), 0);
         p = cJSON_GetObjectItem(tree, "p");
         ck_assert(cJSON_IsNumber(p) && fpclassify(p->valuedouble) == FP_ZERO && signbit(p->valuedouble));
 }
@@ -196,26 +197,26 @@ TEST(resolves_negative_zero, .timeout_s = 30)
 TEST(parses_multiple_documents, .timeout_s = 30)
 {
         static const char yaml[] = "a: &x 1\n---\n---\n# nothing\n---\n- b\n...\n---\nlast\n";
-        CLEANUP(json_deletep) cJSON *docs = NULL;
+        CLEANUP(json_deletep) cJSON *docs = nullptr;
         char *text;
 
-        ck_assert_int_eq(yaml_parse_all(&docs, yaml, strlen(yaml), NULL), 0);
+        ck_assert_int_eq(yaml_parse_all(&docs, yaml, strlen(yaml), nullptr), 0);
         text = cJSON_PrintUnformatted(docs);
         ck_assert_str_eq(text, "[{\"a\":1},[\"b\"],\"last\"]");
         free(text);
         cJSON_Delete(docs);
-        docs = NULL;
-        ck_assert_int_eq(yaml_parse_all(&docs, NULL, 0, NULL), 0);
+        docs = nullptr;
+        ck_assert_int_eq(yaml_parse_all(&docs, nullptr, 0, nullptr), 0);
         ck_assert_int_eq(cJSON_GetArraySize(docs), 0);
         /* An anchor is valid only within its own document. */
-        ck_assert_int_eq(yaml_parse_all(&docs, "a: &x 1\n---\nb: *x", 18, NULL), ERR_MALFORMED);
+        ck_assert_int_eq(yaml_parse_all(&docs, "a: &x 1\n---\nb: *x", 18, nullptr), ERR_MALFORMED);
 }
 
 /* Parses @n nested lists between @prefix and @suffix. */
 static int parse_nested(unsigned n, const char *prefix, const char *suffix)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
-        CLEANUP(json_deletep) cJSON *tree = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
         struct err e = { 0 };
         int r;
 
@@ -247,7 +248,7 @@ TEST(depth_is_bounded)
 TEST(expansion_is_bounded)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
-        cJSON *tree = NULL;
+        cJSON *tree = nullptr;
         struct err e = { 0 };
 
         buf_adds(&b, "a0: &a0 lol\n");
@@ -271,7 +272,7 @@ TEST(expansion_is_bounded)
 TEST(expansion_of_a_small_file_is_bounded)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
-        CLEANUP(json_deletep) cJSON *tree = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
         struct err e = { 0 };
 
         buf_adds(&b, "a0: &a0 lol\n");
@@ -291,7 +292,7 @@ TEST(size_is_bounded)
 {
         size_t len = YAML_BYTES_MAX + 1;
         char *text = malloc(len);
-        cJSON *tree = NULL;
+        cJSON *tree = nullptr;
         struct err e = { 0 };
 
         ck_assert_ptr_nonnull(text);
@@ -306,15 +307,15 @@ TEST(size_is_bounded)
 TEST(anchors_are_bounded)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
-        cJSON *tree = NULL;
+        cJSON *tree = nullptr;
 
         for (int i = 0; i < 256; i++)
                 buf_addf(&b, "- &a%d x\n", i);
-        ck_assert_int_eq(yaml_parse(&tree, b.p, b.len, NULL), 0);
+        ck_assert_int_eq(yaml_parse(&tree, b.p, b.len, nullptr), 0);
         cJSON_Delete(tree);
-        tree = NULL;
+        tree = nullptr;
         buf_adds(&b, "- &b x\n");
-        ck_assert_int_eq(yaml_parse(&tree, b.p, b.len, NULL), ERR_TOO_BIG);
+        ck_assert_int_eq(yaml_parse(&tree, b.p, b.len, nullptr), ERR_TOO_BIG);
         ck_assert_ptr_null(tree);
 }
 
@@ -322,11 +323,11 @@ TEST(anchors_are_bounded)
 TEST(many_keys_are_fast)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
-        CLEANUP(json_deletep) cJSON *tree = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
 
         for (int i = 0; i < 60000; i++)
                 buf_addf(&b, "k%d: v\n", i);
-        ck_assert_int_eq(yaml_parse(&tree, b.p, b.len, NULL), 0);
+        ck_assert_int_eq(yaml_parse(&tree, b.p, b.len, nullptr), 0);
         ck_assert_int_eq(cJSON_GetArraySize(tree), 60000);
 }
 

@@ -23,7 +23,7 @@ static struct {
         struct inventory *inventory;
         struct bgpconf *conf;
         int clock, secret_code;
-        const char *unread_peers; /* The names of the peers whose Secrets are not read, or NULL. */
+        const char *unread_peers; /* The names of the peers whose Secrets are not read, or nullptr. */
         struct buf text;
 } f;
 
@@ -79,7 +79,7 @@ static struct object *put(enum bgpconf_kind kind, const char *name, const char *
         f.clock++;
         (void)snprintf(meta, sizeof(meta), "'uid':'%d','generation':%d,'resourceVersion':'%d'",
                 (int)created_s, f.clock, f.clock);
-        o = object_make(decoders[kind], &(struct object_text){ "lb", name, created_s, meta, spec, NULL });
+        o = object_make(decoders[kind], &(struct object_text){ "lb", name, created_s, meta, spec, nullptr });
         f.objects[kind][f.in.lists[kind].n++] = o;
         rebuild();
         return o;
@@ -101,7 +101,7 @@ static void set_node(const char *name)
         struct object *o =
                 object_from(node_decode, "{'metadata':{'name':'%s','labels':{'is':'%s'}}}", name, name);
 
-        inventory_update_node(f.inventory, NULL, o, 0);
+        inventory_update_node(f.inventory, nullptr, o, 0);
 }
 
 static void set_secret(const char *data)
@@ -152,7 +152,7 @@ static const struct bgpconf_entry *expect(
 
 static const struct bgpconf_entry *valid(enum bgpconf_kind kind, const char *name)
 {
-        return expect(kind, name, BGPCONF_VALID, NULL);
+        return expect(kind, name, BGPCONF_VALID, nullptr);
 }
 
 enum { LOCAL = 1, NONE_HERE = 2, NONE_ANYWHERE = 4, UNAVAILABLE = 8, EXCLUDED = 16, NO_POOL = 32 };
@@ -163,7 +163,7 @@ static const char *decide(const char *ip, unsigned flags)
         const struct service service = { .meta.labels = { .v = &(struct kv){ "is", "web" }, .n = 1 },
                 .local_policy = flags & LOCAL };
         struct bgpconf_claim claim = { .service = &service,
-                .pool = flags & NO_POOL ? NULL : pool_of(f.pool),
+                .pool = flags & NO_POOL ? nullptr : pool_of(f.pool),
                 .any_endpoint = !(flags & NONE_ANYWHERE),
                 .local_endpoint = !(flags & NONE_HERE) };
         struct inventory_node a = *f.in.inventory->nodes[0];
@@ -175,7 +175,7 @@ static const char *decide(const char *ip, unsigned flags)
 
         a.network_unavailable = flags & UNAVAILABLE;
         a.excluded = flags & EXCLUDED;
-        bgpconf_node_init(&node, f.conf, &a, NULL);
+        bgpconf_node_init(&node, f.conf, &a, nullptr);
         ck_assert_int_eq(ip_parse(&claim.ip, ip), 0);
         reason = bgpconf_decide(&node, &claim, routes, &n);
         buf_reset(&f.text);
@@ -474,7 +474,7 @@ TEST(objects_that_select_all_nodes_conflict_without_any_node, .rows = 3)
         put(BGPCONF_ADVS, "newer", _i == 2 ? PREF SELECT("node", "a") : "'localPref':5");
         f.in.inventory = &no_nodes;
         restart();
-        ck_assert_int_eq(bgpconf_find(f.conf, BGPCONF_ADVS, "newer")->error != NULL, _i == 0);
+        ck_assert_int_eq(bgpconf_find(f.conf, BGPCONF_ADVS, "newer")->error != nullptr, _i == 0);
 }
 
 TEST(edit_that_causes_a_conflict_waits_for_the_other_object)
@@ -518,7 +518,7 @@ TEST(speaker_sees_only_the_conflicts_on_its_node, .rows = 4)
         f.in.inventory = &on_node;
         put(BGPCONF_ADVS, "older", _i < 2 ? SELECT("node", "b") : "");
         put(BGPCONF_ADVS, "newer", _i < 2 ? "'localPref':5" : PREF SELECT("node", "b"));
-        ck_assert_int_eq(bgpconf_find(f.conf, BGPCONF_ADVS, "newer")->error != NULL, _i % 2);
+        ck_assert_int_eq(bgpconf_find(f.conf, BGPCONF_ADVS, "newer")->error != nullptr, _i % 2);
 }
 
 TEST(conflict_through_a_pool_withdraws_nothing)
@@ -562,7 +562,7 @@ TEST(communities_are_limited, .first_row = 63, .rows = 65)
         buf_addc(&f.text, ']');
         put(BGPCONF_ADVS, "x", buf_str(&f.text));
         expect(BGPCONF_ADVS, "x", _i == 63 ? BGPCONF_VALID : BGPCONF_INVALID,
-                _i == 63 ? NULL : "the limit is 63");
+                _i == 63 ? nullptr : "the limit is 63");
 }
 
 TEST(advertisement_outlives_its_alias)
@@ -585,7 +585,7 @@ TEST(advertisement_outlives_its_alias)
 TEST(references_to_an_unknown_list_count_as_valid)
 {
         f.in.lists[BGPCONF_COMMUNITIES].is_unknown = f.in.lists[BGPCONF_PROFILES].is_unknown = true;
-        f.in.find_secret = NULL;
+        f.in.find_secret = nullptr;
         put(BGPCONF_ADVS, "x", GONE);
         put(BGPCONF_PEERS, "p", PEER ",'bfdProfile':'b','passwordSecret':{'name':'s'}");
         ck_assert_uint_eq(valid(BGPCONF_ADVS, "x")->adv.n_communities, 0);
@@ -604,7 +604,7 @@ TEST(peer_follows_and_outlives_its_secret)
 {
         f.secret_code = -EAGAIN;
         put(BGPCONF_PEERS, "p", PEER ",'passwordSecret':{'name':'s'}");
-        ck_assert(!expect(BGPCONF_PEERS, "p", BGPCONF_PENDING, NULL)->active);
+        ck_assert(!expect(BGPCONF_PEERS, "p", BGPCONF_PENDING, nullptr)->active);
         set_secret("'password':'b25l'");
         ck_assert_str_eq(valid(BGPCONF_PEERS, "p")->peer.password, "one");
         set_secret("'password':'dHdv'");
@@ -625,7 +625,7 @@ TEST(newly_selected_node_does_not_connect_without_the_password)
         valid(BGPCONF_PEERS, "p");
         f.secret_code = -EAGAIN;
         rebuild();
-        ck_assert(!expect(BGPCONF_PEERS, "p", BGPCONF_PENDING, NULL)->active);
+        ck_assert(!expect(BGPCONF_PEERS, "p", BGPCONF_PENDING, nullptr)->active);
 }
 
 TEST(peer_outlives_its_profile)
@@ -662,7 +662,7 @@ TEST(only_a_duplicate_session_gets_a_warning, .rows = ARRAY_LEN(second_peers))
 {
         put(BGPCONF_PEERS, "p", PEER ",'ebgpMultiHop':true," SELECT("node", "a"));
         put(BGPCONF_PEERS, "q", second_peers[_i]);
-        ck_assert_int_eq(valid(BGPCONF_PEERS, "q")->warning != NULL, _i == 0);
+        ck_assert_int_eq(valid(BGPCONF_PEERS, "q")->warning != nullptr, _i == 0);
 }
 
 static const char *const twins[] = { PEER ",'holdTime':'9s'", PEER ",'localASN':7", PEER ",'password':'a'",
@@ -673,7 +673,7 @@ TEST(peers_that_share_a_session_get_no_warning, .rows = ARRAY_LEN(twins))
 {
         put(BGPCONF_PEERS, "p", PEER);
         put(BGPCONF_PEERS, "q", twins[_i]);
-        ck_assert_int_eq(valid(BGPCONF_PEERS, "q")->warning == NULL, _i == 0);
+        ck_assert_int_eq(valid(BGPCONF_PEERS, "q")->warning == nullptr, _i == 0);
 }
 
 TEST(peers_that_differ_in_bfd_or_dynamic_asn_get_a_warning, .rows = 2)
@@ -706,11 +706,11 @@ static const struct {
 
 TEST(peers_whose_passwords_may_differ_get_a_warning, .rows = ARRAY_LEN(passwords))
 {
-        f.in.find_secret = passwords[_i].reads_secrets ? find_secret : NULL;
+        f.in.find_secret = passwords[_i].reads_secrets ? find_secret : nullptr;
         set_secret("'password':'YQ=='");
         put(BGPCONF_PEERS, "p", passwords[_i].p);
         put(BGPCONF_PEERS, "q", passwords[_i].q);
-        ck_assert_int_eq(valid(BGPCONF_PEERS, "q")->warning != NULL, passwords[_i].warns);
+        ck_assert_int_eq(valid(BGPCONF_PEERS, "q")->warning != nullptr, passwords[_i].warns);
 }
 
 #define CERTAIN  "keeps only one of the sessions; "
@@ -719,8 +719,8 @@ TEST(peers_whose_passwords_may_differ_get_a_warning, .rows = ARRAY_LEN(passwords
 static const struct {
         const char *p, *q, *unread_peers, *warning;
 } unread_secrets[] = {
-        { FROM_SECRET("s"), FROM_SECRET("s"), "p", NULL },
-        { FROM_SECRET("s"), FROM_SECRET("s"), "q", NULL },
+        { FROM_SECRET("s"), FROM_SECRET("s"), "p", nullptr },
+        { FROM_SECRET("s"), FROM_SECRET("s"), "q", nullptr },
         { FROM_SECRET("s"), FROM_SECRET("t"), "p", POSSIBLE },
         { FROM_SECRET("s"), FROM_SECRET("t"), "q", POSSIBLE },
         { FROM_SECRET("s"), FROM_SECRET("t"), "p q", POSSIBLE },
@@ -746,7 +746,7 @@ TEST(warning_about_a_duplicate_has_room_for_a_long_name, .rows = 2)
         char name[100] = "";
 
         memset(name, 'p', sizeof(name) - 1);
-        f.in.find_secret = NULL;
+        f.in.find_secret = nullptr;
         put(BGPCONF_PEERS, name, PEER);
         put(BGPCONF_PEERS, "q", _i ? FROM_SECRET("s") : INLINE("a"));
         ck_assert_ptr_nonnull(strstr(valid(BGPCONF_PEERS, "q")->warning, "or sourceAddress"));
@@ -776,7 +776,7 @@ TEST(echo_with_ipv6_gets_a_warning, .rows = 5)
         put(BGPCONF_ADVS, "x", _i == 3 ? "'peers':['q']" : "");
         if (_i == 4)
                 put(BGPCONF_ADVS, "x", "'ipAddressPools':['other']");
-        ck_assert_int_eq(valid(BGPCONF_PEERS, "p")->warning != NULL, _i == 0);
+        ck_assert_int_eq(valid(BGPCONF_PEERS, "p")->warning != nullptr, _i == 0);
 }
 
 TEST(node_keeps_its_oldest_peers)
@@ -789,9 +789,9 @@ TEST(node_keeps_its_oldest_peers)
                 (void)snprintf(name, sizeof(name), "p%02d", i);
                 put(BGPCONF_PEERS, name, PEER);
         }
-        bgpconf_node_init(&node, f.conf, NULL, NULL);
+        bgpconf_node_init(&node, f.conf, nullptr, nullptr);
         ck_assert_uint_eq(node.n_peers, 0);
-        bgpconf_node_init(&node, f.conf, f.in.inventory->nodes[0], NULL);
+        bgpconf_node_init(&node, f.conf, f.in.inventory->nodes[0], nullptr);
         ck_assert(node.n_peers == BGPCONF_NODE_PEERS_MAX && node.n_excess == 1);
         ck_assert_str_eq(node.peers[0]->active->name, "p01");
         ck_assert_str_eq(node.peers[node.n_peers]->active->name, "p00");
@@ -802,7 +802,7 @@ TEST(node_keeps_its_oldest_peers)
 static const struct {
         const char *text, *name;
 } modes[] = {
-        { NULL, "native" },
+        { nullptr, "native" },
         { "", "native" },
         { "frr", "frr" },
         { "frr-k8s", "frr-k8s" },

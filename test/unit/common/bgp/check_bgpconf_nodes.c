@@ -17,7 +17,7 @@
 #define ADDRESS(type, ip)  "{'type':'" type "','address':'" ip "'}"
 
 static struct {
-        struct object *peers[2], *advs[2], *pool; /* Unused elements are NULL. */
+        struct object *peers[2], *advs[2], *pool; /* Unused elements are nullptr. */
         struct inventory *inventory;
         struct bgpconf *conf;
         struct bgpconf_node node;
@@ -30,7 +30,7 @@ static void set_node(const char *name, const char *metadata, const char *rest)
         CLEANUP(object_freep)
         struct object *o = object_from(node_decode, "{'metadata':{'name':'%s',%s},%s}", name, metadata, rest);
 
-        inventory_update_node(f.inventory, NULL, o, 0);
+        inventory_update_node(f.inventory, nullptr, o, 0);
         inventory_build(f.inventory);
 }
 
@@ -39,7 +39,7 @@ static void setup(void)
         memset(&f, 0, sizeof(f));
         f.inventory = inventory_new("a", false, 0);
         f.pool = object_from(pool_decode, "{'metadata':{'name':'p'},'spec':{'addresses':['10.1.0.0/24']}}");
-        inventory_update_pool(f.inventory, NULL, f.pool, 0);
+        inventory_update_pool(f.inventory, nullptr, f.pool, 0);
 }
 
 static void teardown(void)
@@ -63,8 +63,8 @@ static struct object *make(object_decode_fn decode, const char *annotations, con
 
 static struct bgpconf_objects list_of(struct object *const v[static 2])
 {
-        return (struct bgpconf_objects){ (const struct object *const *)v, (v[0] != NULL) + (v[1] != NULL),
-                false };
+        return (struct bgpconf_objects){ (const struct object *const *)v,
+                (v[0] != nullptr) + (v[1] != nullptr), false };
 }
 
 static void resolve(const struct bgpconf_gateways *gateways)
@@ -73,7 +73,7 @@ static void resolve(const struct bgpconf_gateways *gateways)
 
         in.lists[BGPCONF_PEERS] = list_of(f.peers);
         in.lists[BGPCONF_ADVS] = list_of(f.advs);
-        f.conf = bgpconf_new(&in, NULL);
+        f.conf = bgpconf_new(&in, nullptr);
         bgpconf_node_init(&f.node, f.conf, in.inventory->nodes[0], gateways);
 }
 
@@ -146,7 +146,7 @@ TEST(as_number_is_read_as_people_type_it, .rows = ARRAY_LEN(asns))
         (void)snprintf(metadata, sizeof(metadata), "'annotations':{'asn':'%s'}", asns[_i].written);
         set_node("a", metadata, "'spec':{}");
         f.peers[0] = make(bgppeer_decode, FROM("my-asn", "annotation:asn\\n"), ROUTER);
-        resolve(NULL);
+        resolve(nullptr);
         got = describe_peer();
         ck_assert_msg(strstr(got, asns[_i].want), "%s", got);
 }
@@ -164,8 +164,8 @@ TEST(peer_takes_settings_from_the_node, .rows = ARRAY_LEN(peers))
         f.peers[0] = make(bgppeer_decode, peers[_i].annotations, peers[_i].spec);
         resolve(&gateways);
         got = describe_peer();
-        ck_assert_msg(
-                f.node.n_peers > 0 ? strcmp(got, peers[_i].want) == 0 : strstr(got, peers[_i].want) != NULL,
+        ck_assert_msg(f.node.n_peers > 0 ? strcmp(got, peers[_i].want) == 0
+                                         : strstr(got, peers[_i].want) != nullptr,
                 "%s", got);
         if (f.node.n_peers > 0)
                 ck_assert_int_eq(f.conf->reads_node_state, _i > 0);
@@ -177,7 +177,7 @@ TEST(only_a_speaker_knows_that_a_gateway_is_missing, .rows = 2)
 
         set_node("a", "'uid':'a'", "'spec':{}");
         f.peers[0] = make(bgppeer_decode, FROM("peer-address", "default-gateway"), ASNS);
-        resolve(_i ? &none : NULL);
+        resolve(_i ? &none : nullptr);
         ck_assert_uint_eq(f.node.n_lacking_peers, _i);
         ck_assert(_i || bgppeer_has_family(bgppeer_of(f.node.peers[0]->active), IP_V4));
 }
@@ -187,7 +187,7 @@ TEST(node_lists_every_peer_for_which_it_lacks_a_value)
         set_node("a", "'uid':'a'", "'spec':{}");
         f.peers[0] = make(bgppeer_decode, FROM("peer-address", "label:first"), ASNS);
         f.peers[1] = make(bgppeer_decode, FROM("peer-address", "label:second"), ASNS);
-        resolve(NULL);
+        resolve(nullptr);
         ck_assert_uint_eq(f.node.n_lacking_peers, 2);
         for (size_t i = 0; i < 2; i++)
                 ck_assert_ptr_eq(f.node.lacking_peers[i]->latest, f.peers[i]);
@@ -201,8 +201,8 @@ TEST(peers_are_duplicates_only_if_their_addresses_have_the_same_source, .rows = 
         set_node("a", "'uid':'a'", "'spec':{}");
         f.peers[0] = make(bgppeer_decode, sources[0], ASNS);
         f.peers[1] = make(bgppeer_decode, sources[_i], ASNS ",'localASN':7");
-        resolve(NULL);
-        ck_assert_int_eq(f.conf->lists[BGPCONF_PEERS].v[1].warning != NULL, _i == 0);
+        resolve(nullptr);
+        ck_assert_int_eq(f.conf->lists[BGPCONF_PEERS].v[1].warning != nullptr, _i == 0);
 }
 
 /* ---- taints ---- */
@@ -211,8 +211,8 @@ static const struct {
         const char *annotations, *node, *taint;
 } taints[] = {
         { AVOID("a, b"), TAINT("b"), "b" },
-        { AVOID("b"), TAINT("c"), NULL },
-        { "", TAINT("b"), NULL },
+        { AVOID("b"), TAINT("c"), nullptr },
+        { "", TAINT("b"), nullptr },
         { AVOID(NODE_CORDON_TAINT), "'spec':{'unschedulable':true}", NODE_CORDON_TAINT },
 };
 
@@ -234,7 +234,7 @@ TEST(tainted_node_announces_as_a_last_resort, .rows = ARRAY_LEN(taints))
         set_node("a", "'uid':'a'", taints[_i].node);
         f.peers[0] = make(bgppeer_decode, "", ROUTER);
         f.advs[0] = make(bgpadv_decode, taints[_i].annotations, "");
-        resolve(NULL);
+        resolve(nullptr);
         ck_assert_int_eq(f.conf->reads_node_state, taints[_i].annotations[0] != '\0');
         ck_assert_int_eq(bgpconf_decide(&f.node, &claim, &route, &n), BGPCONF_ANNOUNCED);
         ck_assert_pstr_eq(route.taint, taints[_i].taint);
@@ -249,8 +249,8 @@ static const struct {
         { "", "", AVOID("b"), "", "b" },
         { AVOID("b"), "", "", "", "b" },
         { AVOID("b"), "", AVOID("b"), "'ipAddressPools':['other']", "b" },
-        { "", "", AVOID("b"), "'ipAddressPools':['other']", NULL },
-        { "", "", AVOID("b"), "'serviceSelectors':[{'matchLabels':{'app':'other'}}]", NULL },
+        { "", "", AVOID("b"), "'ipAddressPools':['other']", nullptr },
+        { "", "", AVOID("b"), "'serviceSelectors':[{'matchLabels':{'app':'other'}}]", nullptr },
 };
 
 TEST(taint_counts_if_any_advertisement_of_the_service_avoids_it, .rows = ARRAY_LEN(pairs))
@@ -263,7 +263,7 @@ TEST(taint_counts_if_any_advertisement_of_the_service_avoids_it, .rows = ARRAY_L
         set_node("a", "'uid':'a'", TAINT("b"));
         f.advs[0] = make(bgpadv_decode, pairs[_i].first, pairs[_i].first_spec);
         f.advs[1] = make(bgpadv_decode, pairs[_i].second, pairs[_i].second_spec);
-        resolve(NULL);
+        resolve(nullptr);
         ck_assert_int_eq(bgpconf_decide(&f.node, &claim, routes, &n), BGPCONF_ANNOUNCED);
         for (size_t i = 0; i < n; i++)
                 ck_assert_pstr_eq(routes[i].taint, pairs[_i].taint);
@@ -274,10 +274,10 @@ static const struct {
         bool is_avoided; /* The node has the taint example.com/a=b:NoSchedule. */
         const char *warning;
 } spellings[] = {
-        { AVOID("example.com/a:NoSchedule"), true, NULL },
-        { AVOID("x\\nexample.com/a=b:NoSchedule\\n"), true, NULL },
-        { AVOID("example.com/a=:noexecute"), true, NULL },
-        { AVOID("example.com/a=c:NoSchedule"), false, NULL },
+        { AVOID("example.com/a:NoSchedule"), true, nullptr },
+        { AVOID("x\\nexample.com/a=b:NoSchedule\\n"), true, nullptr },
+        { AVOID("example.com/a=:noexecute"), true, nullptr },
+        { AVOID("example.com/a=c:NoSchedule"), false, nullptr },
         { AVOID("example.com/a:Never"), false, "\"example.com/a:Never\" is ignored" },
         { AVOID("*, example.com/a"), true, "\"*\" is ignored" },
         { AVOID("true"), false, "\"true\" matches only a taint with that key" },
@@ -294,12 +294,12 @@ TEST(both_advertisements_read_taints_as_kubectl_prints_them, .rows = ARRAY_LEN(s
         f.advs[0] = make(l2adv_decode, spellings[_i].annotation, "");
         f.advs[1] = make(bgpadv_decode, spellings[_i].annotation, "");
         ck_assert_int_eq(eligibility_avoided_taint(inventory_tables(f.inventory)->nodes[0],
-                                 &l2adv_of(f.advs[0])->avoided_taints) != NULL,
+                                 &l2adv_of(f.advs[0])->avoided_taints) != nullptr,
                 spellings[_i].is_avoided);
         ck_assert_ptr_null(l2adv_config_error(l2adv_of(f.advs[0])));
         ck_assert_pstr_eq(l2adv_of(f.advs[0])->taints_warning, bgpadv_of(f.advs[1])->warning);
-        ck_assert(
-                want ? strstr(bgpadv_of(f.advs[1])->warning, want) != NULL : !bgpadv_of(f.advs[1])->warning);
+        ck_assert(want ? strstr(bgpadv_of(f.advs[1])->warning, want) != nullptr
+                       : !bgpadv_of(f.advs[1])->warning);
 }
 
 TEST(taint_changes_only_the_state_of_a_node)

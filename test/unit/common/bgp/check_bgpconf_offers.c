@@ -47,14 +47,14 @@ static void configure(void)
                 in.lists[kind] = (struct bgpconf_objects){ (const struct object *const *)f.objects[kind],
                         f.n[kind], false };
         f.conf = bgpconf_new(&in, previous);
-        bgpconf_node_init(&f.node, f.conf, inventory_own_node(f.inventory), NULL);
+        bgpconf_node_init(&f.node, f.conf, inventory_own_node(f.inventory), nullptr);
         bgpconf_offers_keep(&f.node.offers, &before.offers, inventory_own_node(f.inventory));
 }
 
-/* Takes @o over, which is NULL for a deletion. */
+/* Takes @o over, which is nullptr for a deletion. */
 static void replace(int kind, const char *name, struct object *o)
 {
-        CLEANUP(object_freep) struct object *old = NULL;
+        CLEANUP(object_freep) struct object *old = nullptr;
 
         for (size_t i = 0; i < f.n[kind] && !old; i++) {
                 if (strcmp(f.objects[kind][i]->name, name) != 0)
@@ -83,7 +83,7 @@ static void put_node(const char *spec)
         CLEANUP(object_freep)
         struct object *o = object_from(node_decode, "{'metadata':{'name':'n'},'spec':{%s}}", spec);
 
-        inventory_update_node(f.inventory, NULL, o, f.now_ms);
+        inventory_update_node(f.inventory, nullptr, o, f.now_ms);
 }
 
 static void describe_route(struct buf *out, const struct bgpconf_route *route)
@@ -107,7 +107,7 @@ static void expect(const char *ip, const char *want)
         enum bgpconf_reason reason;
         size_t n;
 
-        claim.pool = pool == SIZE_MAX ? NULL : pool_of(f.conf->pools[pool]);
+        claim.pool = pool == SIZE_MAX ? nullptr : pool_of(f.conf->pools[pool]);
         reason = bgpconf_decide(&f.node, &claim, routes, &n);
         missed = bgpconf_missed_adv(&f.node, &claim, routes, n);
         for (size_t i = 0; i < n; i++)
@@ -118,7 +118,7 @@ static void expect(const char *ip, const char *want)
                 buf_addf(&got, "!%s", missed->latest->name);
         ck_assert_str_eq(buf_str(&got), want);
         claim.any_endpoint = false;
-        ck_assert_ptr_null(bgpconf_missed_adv(&f.node, &claim, NULL, 0));
+        ck_assert_ptr_null(bgpconf_missed_adv(&f.node, &claim, nullptr, 0));
 }
 
 static void restart(void)
@@ -131,7 +131,7 @@ static void run(const struct step *s)
 {
         switch (s->action) {
         case PUT: put(s); break;
-        case DELETE: replace(s->kind, s->name, NULL); break;
+        case DELETE: replace(s->kind, s->name, nullptr); break;
         case NODE: put_node(s->text); break;
         case WAIT: f.now_ms += 60000; break;
         case RESTART: restart(); break;
@@ -146,11 +146,11 @@ static void run(const struct step *s)
 #define PEER(name, host)            { PUT, BGPCONF_PEERS, name, "'myASN':1,'peerASN':2,'peerAddress':'192.0.2." host "'", "" }
 #define POOL(name, label, cidr)     { PUT, POOLS, name, "'addresses':['" cidr "']", ",'labels':{'is':'" label "'}" }
 #define ALIAS                       { PUT, BGPCONF_COMMUNITIES, "c", "'communities':[{'name':'alias','value':'1:1'}]", "" }
-#define REMOVE(kind, name)          { DELETE, kind, name, NULL, NULL }, { .action = WAIT }
-#define ROUTES(want)                { EXPECT, 0, "10.0.0.1", want, NULL }
-#define ROUTES_FOR(ip, want)        { EXPECT, 0, ip, want, NULL }
+#define REMOVE(kind, name)          { DELETE, kind, name, nullptr, nullptr }, { .action = WAIT }
+#define ROUTES(want)                { EXPECT, 0, "10.0.0.1", want, nullptr }
+#define ROUTES_FOR(ip, want)        { EXPECT, 0, ip, want, nullptr }
 #define NEW_SPEAKER                 { .action = RESTART }
-#define CORDON                      { NODE, 0, NULL, "'unschedulable':true", NULL }
+#define CORDON                      { NODE, 0, nullptr, "'unschedulable':true", nullptr }
 
 #define TYPO           "'communities':['alias']"
 #define BROKEN         "'localPref':-1"
@@ -161,7 +161,7 @@ static const struct step scripts[][STEPS_MAX] = {
         /* Changes wait for the repair. */
         { ADV("a", ""), ADV("x", TYPO), ADV("b", ""), ROUTES("a>qr "), ALIAS, ROUTES("a>qr b>qr x>qr ") },
         { ADV("a", ""), ADV("x", BROKEN), REMOVE(BGPCONF_ADVS, "a"), ROUTES("a>qr ") },
-        { ADV("a", ""), ADV("x", TYPO), ADV("b", ""), { DELETE, BGPCONF_ADVS, "x", NULL, NULL }, ROUTES("a>qr "), { .action = WAIT }, ROUTES("a>qr b>qr ") },
+        { ADV("a", ""), ADV("x", TYPO), ADV("b", ""), { DELETE, BGPCONF_ADVS, "x", nullptr, nullptr }, ROUTES("a>qr "), { .action = WAIT }, ROUTES("a>qr b>qr ") },
         { ADV("a", ""), ADV("a", TYPO "," ONLY("ipAddressPools", "far")), ADV("b", ""), ROUTES("a>qr ") },
         { ALIAS, ADV("a", TYPO), REMOVE(BGPCONF_COMMUNITIES, "c"), ADV("b", ""), ROUTES("a>qr "), PEER("s", "3"), ROUTES("a>qr a>s b>s ") },
         /* Other pools and nodes are not affected. */
@@ -196,7 +196,7 @@ static const struct step scripts[][STEPS_MAX] = {
 };
 
 static const struct step start[] = {
-        { NODE, 0, NULL, "", NULL }, PEER("q", "1"), PEER("r", "2"), POOL("near", "near", "10.0.0.0/24"),
+        { NODE, 0, nullptr, "", nullptr }, PEER("q", "1"), PEER("r", "2"), POOL("near", "near", "10.0.0.0/24"),
         { PUT, POOLS, "far", "'addresses':['10.0.1.0/24']", ",'creationTimestamp':'2030-01-01T00:00:00Z'" },
 };
 
@@ -289,7 +289,7 @@ TEST(unknown_node_announces_nothing)
 {
         run(&valid_adv);
         bgpconf_node_fini(&f.node);
-        bgpconf_node_init(&f.node, f.conf, NULL, NULL);
+        bgpconf_node_init(&f.node, f.conf, nullptr, nullptr);
         expect("10.0.0.1", "notOwner ");
 }
 

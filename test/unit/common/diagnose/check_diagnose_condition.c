@@ -31,7 +31,7 @@ static struct announced_list *list_at(struct fixture *s, size_t i)
         struct announced_list *const lists[] = { &s->l.services, &s->l.endpointslices, &s->l.nodes,
                 &s->l.pools, &s->l.l2advs, &s->l.states, &s->l.pods };
 
-        return i < ARRAY_LEN(lists) ? lists[i] : NULL;
+        return i < ARRAY_LEN(lists) ? lists[i] : nullptr;
 }
 
 static void fixture_init(struct fixture *s)
@@ -248,7 +248,7 @@ static void build_case(struct fixture *s, size_t i)
 
 TEST(explains_why_service_is_not_announced, .rows = ARRAY_LEN(cases))
 {
-        CLEANUP(announced_freep) struct announced_context *a = NULL;
+        CLEANUP(announced_freep) struct announced_context *a = nullptr;
         struct announced_result result;
         struct fixture s;
 
@@ -265,7 +265,7 @@ TEST(explains_why_service_is_not_announced, .rows = ARRAY_LEN(cases))
 
 TEST(unreadable_lists_are_not_reported_as_cause)
 {
-        CLEANUP(announced_freep) struct announced_context *a = NULL;
+        CLEANUP(announced_freep) struct announced_context *a = nullptr;
         struct announced_result result;
         struct fixture s;
 
@@ -346,10 +346,11 @@ TEST(estimates_speaker_liveness, .rows = ARRAY_LEN(liveness_cases))
 static const struct {
         const char *name;
         const char *const lines[6];
-        const char *reason, *message; /* Both NULL if no network problem is expected. */
+        const char *reason, *message; /* Both nullptr if no network problem is expected. */
 } selftest_cases[] = {
-        { "no problem", { NODES, REPORTS, SVC }, NULL, NULL },
-        { "another address", { NODES, SELFTEST_FAILURE("n2", "10.0.0.2", "more", "n1"), SVC }, NULL, NULL },
+        { "no problem", { NODES, REPORTS, SVC }, nullptr, nullptr },
+        { "another address", { NODES, SELFTEST_FAILURE("n2", "10.0.0.2", "more", "n1"), SVC }, nullptr,
+                nullptr },
         { "another host replies too", { NODES, SELFTEST_FAILURE("n2", "10.0.0.1", "more", "n1"), SVC },
                 "AnotherAnswers", "10.0.0.1 is announced by n1, but " MAC_9("n2 on e") },
         { "only another host replies", { NODES, SELFTEST_FAILURE("n2", "10.0.0.1", "other", ""), SVC },
@@ -368,12 +369,12 @@ static const struct {
         { "the IP is on an ordinary interface",
                 { NODES, SELFTEST_FAILURE("n2", "10.0.0.1", "kernel", ""), SVC }, "AnotherAnswers",
                 "10.0.0.1 is announced by n1, but the kernel of n2 also replies to ARP for it, because the IP is on e. If a provider routes the IP, set the speaker flag --self-test-interval=0. Otherwise remove the IP from e, unless it is the node's own address" },
-        { "the owner's kernel replies", { NODES, KERNEL("n1"), SVC }, NULL, NULL },
-        { "the IP has moved since", { NODES, SELFTEST_FAILURE("n2", "10.0.0.1", "silent", "n3"), SVC }, NULL,
-                NULL },
+        { "the owner's kernel replies", { NODES, KERNEL("n1"), SVC }, nullptr, nullptr },
+        { "the IP has moved since", { NODES, SELFTEST_FAILURE("n2", "10.0.0.1", "silent", "n3"), SVC },
+                nullptr, nullptr },
         { "the reporting speaker is dead",
                 { NODES, SELFTEST_FAILURE("n2", "10.0.0.1", "silent", "n1"), SEES("n1", "n2", "dead"), SVC },
-                NULL, NULL },
+                nullptr, nullptr },
         { "the second address of two",
                 { NODES, SELFTEST_FAILURE("n2", "fd00::1", "silent", "n1"), DUAL_STACK_SVC }, "NobodyAnswers",
                 "fd00::1 is announced by n1, but ARP/NDP probes from n2 get no reply. Check that the nodes share a layer 2 network that does not filter ARP or NDP. If clients are served, set the speaker flag --self-test-interval=0" },
@@ -381,9 +382,9 @@ static const struct {
                 { NODES, BLOCKED("n1", "fd00::1", "conflict"), DUAL_STACK_SVC }, "AnotherAnswers",
                 "fd00::1 is not announced by n1, because " MAC_9("n1 on e") },
         { "the blocked node does not announce the Service",
-                { NODES, BLOCKED("n2", "fd00::1", "conflict"), DUAL_STACK_SVC }, NULL, NULL },
+                { NODES, BLOCKED("n2", "fd00::1", "conflict"), DUAL_STACK_SVC }, nullptr, nullptr },
         { "another node still answers for one address",
-                { NODES, BLOCKED("n1", "fd00::1", "hold"), DUAL_STACK_SVC }, NULL, NULL },
+                { NODES, BLOCKED("n1", "fd00::1", "hold"), DUAL_STACK_SVC }, nullptr, nullptr },
 };
 
 TEST(reports_selftest_failures, .rows = ARRAY_LEN(selftest_cases))
@@ -399,7 +400,7 @@ TEST(reports_selftest_failures, .rows = ARRAY_LEN(selftest_cases))
         ck_assert_int_eq(announced_collect_speakers(&speakers, &s.l), 0);
         announced_format_nodes(&result, nodes, 1);
         ck_assert_int_eq(announced_check_network(&result, service_of(s.v[0][0]), &speakers, nodes, 1),
-                selftest_cases[_i].reason != NULL);
+                selftest_cases[_i].reason != nullptr);
         ck_assert_str_eq(result.reason, selftest_cases[_i].reason ? selftest_cases[_i].reason : "Announced");
         ck_assert_str_eq(result.message,
                 selftest_cases[_i].message ? selftest_cases[_i].message : "announced by node \"n1\"");
@@ -523,11 +524,12 @@ TEST(lists_announcing_nodes)
 static const struct {
         const char *name;
         const char *const lines[5];
-        const char *message; /* NULL if no IP is expected to be reported as unadvertised. */
+        const char *message; /* nullptr if no IP is expected to be reported as unadvertised. */
 } partial_cases[] = {
-        { "all", { DUAL_STACK_SVC, POOL, "pool fd00::/64", L2ADV }, NULL },
-        { "one is in no pool", { DUAL_STACK_SVC, POOL, L2ADV }, NULL },
-        { "two pools contain the IP", { DUAL_STACK_SVC, "pool fd00::/64", "pool fd00::1/128", L2ADV }, NULL },
+        { "all", { DUAL_STACK_SVC, POOL, "pool fd00::/64", L2ADV }, nullptr },
+        { "one is in no pool", { DUAL_STACK_SVC, POOL, L2ADV }, nullptr },
+        { "two pools contain the IP", { DUAL_STACK_SVC, "pool fd00::/64", "pool fd00::1/128", L2ADV },
+                nullptr },
         { "no advertisement", { DUAL_STACK_SVC, "pool fd00::/64" }, IPV6_NOT_ADVERTISED },
         { "an advertisement of another pool",
                 { DUAL_STACK_SVC, "pool fd00::/64", "ad 'ipAddressPools':['q']" }, IPV6_NOT_ADVERTISED },
@@ -539,7 +541,8 @@ static const struct {
         { "an advertisement for no node", { DUAL_STACK_SVC, "pool fd00::/64", RACK, "node 'name':'n1'" },
                 IPV6_NO_NODE },
         { "an advertisement for a node",
-                { DUAL_STACK_SVC, "pool fd00::/64", RACK, "node 'name':'n1','labels':{'rack':'a'}" }, NULL },
+                { DUAL_STACK_SVC, "pool fd00::/64", RACK, "node 'name':'n1','labels':{'rack':'a'}" },
+                nullptr },
 };
 
 TEST(reports_partly_announced_service, .rows = ARRAY_LEN(partial_cases))
@@ -553,7 +556,7 @@ TEST(reports_partly_announced_service, .rows = ARRAY_LEN(partial_cases))
         for (size_t i = 0; i < ARRAY_LEN(partial_cases[_i].lines) && partial_cases[_i].lines[i]; i++)
                 add_object(&s, partial_cases[_i].lines[i]);
         announced_format_nodes(&result, nodes, 1);
-        ck_assert_int_eq(announced_check_partial(&result, service_of(s.v[0][0]), &s.l), want != NULL);
+        ck_assert_int_eq(announced_check_partial(&result, service_of(s.v[0][0]), &s.l), want != nullptr);
         ck_assert_str_eq(result.message, want ? want : "announced by node \"n1\"");
         s.l.l2advs.known = false;
         ck_assert(!announced_check_partial(&result, service_of(s.v[0][0]), &s.l));

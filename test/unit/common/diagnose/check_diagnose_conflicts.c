@@ -19,7 +19,7 @@
 
 static const struct {
         const char *what;
-        const char *reports[2]; /* NULL: the speaker publishes no report. */
+        const char *reports[2]; /* nullptr: the speaker publishes no report. */
         bool n1_is_down;
         size_t n_conflicts;
 } rows[] = {
@@ -28,7 +28,7 @@ static const struct {
         { "a peer answers", { HELD("hold", ",`first`:true"), "" }, false, 0 },
         { "the MAC address is a node's", { FIRST_USE, LINK("09") }, false, 0 },
         { "the reporting speaker is down", { FIRST_USE, "" }, true, 0 },
-        { "a speaker without a report", { FIRST_USE, NULL }, false, 0 },
+        { "a speaker without a report", { FIRST_USE, nullptr }, false, 0 },
         { "MetalLB's speaker is a member", { FIRST_USE MEMBERS(ALIVE, "`s`:`alive`"), "" }, false, 0 },
         { "a partition", { FIRST_USE MEMBERS(ALIVE, DEAD), MEMBERS(DEAD, ALIVE) }, false, 0 },
 };

@@ -25,12 +25,12 @@ static void fixture_init(struct fixture *s)
         for (size_t i = 0; i < 3; i++) {
                 s->pools[i] = object_make(pool_decode,
                         &(struct object_text){
-                                "lb", pools[i][0], 1, pools[i][1], "'addresses':['10.0.0.0/24']", NULL });
+                                "lb", pools[i][0], 1, pools[i][1], "'addresses':['10.0.0.0/24']", nullptr });
                 s->pool_v[i] = s->pools[i];
         }
         for (size_t i = 0; i < 2; i++) {
-                s->nodes[i] = object_make(
-                        node_decode, &(struct object_text){ NULL, nodes[i][0], 1, nodes[i][1], NULL, NULL });
+                s->nodes[i] = object_make(node_decode,
+                        &(struct object_text){ nullptr, nodes[i][0], 1, nodes[i][1], nullptr, nullptr });
                 s->node_v[i] = s->nodes[i];
         }
         s->input.pools = s->pool_v;
@@ -46,7 +46,7 @@ static void add_l2adv(struct fixture *s, const char *spec)
         size_t i = s->input.n_l2advs++;
 
         s->l2advs[i] =
-                object_make(l2adv_decode, &(struct object_text){ "lb", names[i], 1, NULL, spec, NULL });
+                object_make(l2adv_decode, &(struct object_text){ "lb", names[i], 1, nullptr, spec, nullptr });
         s->l2adv_v[i] = s->l2advs[i];
 }
 
@@ -74,7 +74,7 @@ static const struct {
         unsigned flags;
         const char *reason, *message, *covers;
 } l2adv_cases[] = {
-        { "empty: everything", NULL, 0, "Effective", "announces the addresses of all pools", "abc" },
+        { "empty: everything", nullptr, 0, "Effective", "announces the addresses of all pools", "abc" },
         { "by name", "'ipAddressPools':['b']", 0, "Effective", "announces the addresses of pools \"b\"",
                 "b" },
         { "by label", GOLD, 0, "Effective", "announces the addresses of pools \"a\"", "a" },
@@ -92,13 +92,13 @@ static const struct {
         { "unknown names alone", "'ipAddressPools':['zz','yy']", 0, "NoPools",
                 "no IPAddressPool is selected; IPAddressPool not found: \"zz\", \"yy\". Create the pool, or correct ipAddressPools or ipAddressPoolSelectors",
                 "" },
-        { "no pool at all", NULL, NO_POOLS, "NoPools",
+        { "no pool at all", nullptr, NO_POOLS, "NoPools",
                 "no IPAddressPool is selected. Create the pool, or correct ipAddressPools or ipAddressPoolSelectors",
                 "" },
         { "some nodes", RACK1, 0, "Effective", "announces the addresses of all pools", "abc" },
         { "no node", NO_MATCHING_NODE, 0, "NoNodes",
                 "no node is selected. Label a node to match, or correct nodeSelectors", "" },
-        { "no node in the cluster", NULL, NO_NODES, "NoNodes",
+        { "no node in the cluster", nullptr, NO_NODES, "NoNodes",
                 "no node is selected. Label a node to match, or correct nodeSelectors", "" },
         { "nodes are not known", NO_MATCHING_NODE, NODES_UNKNOWN, "Effective",
                 "announces the addresses of all pools", "abc" },
@@ -153,7 +153,7 @@ TEST(evaluates_l2advertisements, .rows = ARRAY_LEN(l2adv_cases))
 #define IFACE(text) "'interfaces':['" text "']"
 
 /* links gives the interface that n1 and n2 each report: a name, "" for none, "?" for an incomplete report, or
- * NULL if the node is not known yet. */
+ * nullptr if the node is not known yet. */
 static const struct {
         const char *name, *links[2], *spec, *reason, *message;
         bool is_advertised; /* Expected result for pool "a". */
@@ -168,7 +168,7 @@ static const struct {
                 "UnknownInterfaces", NO_ETH7 FIX_IFACE, false },
         { "one has not told", { "eth0", "?" }, IFACE("eth7"), "Effective",
                 "announces the addresses of all pools", true },
-        { "one has just come", { "eth0", NULL }, IFACE("eth7"), "Effective",
+        { "one has just come", { "eth0", nullptr }, IFACE("eth7"), "Effective",
                 "announces the addresses of all pools", true },
         { "one has no speaker", { "eth0", "" }, IFACE("eth7"), "UnknownInterfaces", NO_ETH7 FIX_IFACE,
                 false },
@@ -209,15 +209,15 @@ static const struct {
         bool ns_selectors, service_selectors;
         const char *reason, *message;
 } unmatched_cases[] = {
-        { { true, "Valid", "" }, { NULL }, false, false, "Valid", "" },
+        { { true, "Valid", "" }, { nullptr }, false, false, "Valid", "" },
         { { true, "Valid", "" }, { "a", "b" }, false, false, "Waiting",
                 "these namespaces do not exist yet: \"a\", \"b\"" },
         { { true, "Valid", "" }, { "a" }, true, true, "Waiting",
                 "these namespaces do not exist yet: \"a\"; no namespace matches its namespaceSelectors yet; no Service of "
                 "type LoadBalancer matches its serviceSelectors yet" },
-        { { true, "Effective", "announces it" }, { NULL }, false, true, "Waiting",
+        { { true, "Effective", "announces it" }, { nullptr }, false, true, "Waiting",
                 "announces it; no Service of type LoadBalancer matches its serviceSelectors yet" },
-        { { false, "NoPools", "no IPAddressPool is selected" }, { NULL }, true, false, "NoPools",
+        { { false, "NoPools", "no IPAddressPool is selected" }, { nullptr }, true, false, "NoPools",
                 "no IPAddressPool is selected; no namespace matches its namespaceSelectors yet" },
 };
 
@@ -242,7 +242,7 @@ static const struct {
         const char *name, *specs[4];
         const char *message; /* Expected message for pool "a". */
 } pool_cases[] = {
-        { "nothing there", { NULL },
+        { "nothing there", { nullptr },
                 "no valid L2Advertisement selects this pool, so its IPs are not announced. Create or correct an L2Advertisement in the pool's namespace" },
         { "others only", { "'ipAddressPools':['b']" },
                 "no valid L2Advertisement selects this pool, so its IPs are not announced. Create or correct an L2Advertisement in the pool's namespace, or set autoAssign: false if Services should use another pool" },

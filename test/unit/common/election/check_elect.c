@@ -13,16 +13,16 @@
 
 /* ---- Known-answer vectors ---- */
 
-static const char *const five_nodes[] = { "n1", "n2", "n3", "worker-a", "worker-b", NULL };
-static const char *const abc[] = { "node-a", "node-b", "node-c", NULL };
-static const char *const edges[] = { "edge-a", "edge-b", "worker-a", "worker-b", NULL };
-static const char *const iris[] = { "iris1", "iris2", NULL };
+static const char *const five_nodes[] = { "n1", "n2", "n3", "worker-a", "worker-b", nullptr };
+static const char *const abc[] = { "node-a", "node-b", "node-c", nullptr };
+static const char *const edges[] = { "edge-a", "edge-b", "worker-a", "worker-b", nullptr };
+static const char *const iris[] = { "iris1", "iris2", nullptr };
 
 static const struct {
         const char *key;
         const char *const *nodes;
         const char *order;
-        /* The first four bytes of each node's digest, or all 32 bytes of the winner's digest; NULL if not
+        /* The first four bytes of each node's digest, or all 32 bytes of the winner's digest; nullptr if not
          * known. */
         const char *digests;
 } vectors[] = {
@@ -32,12 +32,12 @@ static const struct {
                 "58e48065 87005f72 968385f0 dcf68acb f75ddd53" },
         { "2001:db8::1", five_nodes, "worker-b worker-a n2 n3 n1",
                 "32f8e169 42a842e6 6a296099 b098ac6b dd9a9d9c" },
-        { "192.168.1.200", five_nodes + 1, "worker-b worker-a n2 n3", NULL },
-        { "10.0.0.1", abc, "node-b node-a node-c", NULL },
-        { "10.0.0.2", abc, "node-b node-c node-a", NULL },
-        { "10.20.30.1", edges, "edge-b worker-a edge-a worker-b", NULL },
-        { "10.20.30.1", iris, "iris2 iris1", NULL },
-        { "10.20.30.2", iris, "iris1 iris2", NULL },
+        { "192.168.1.200", five_nodes + 1, "worker-b worker-a n2 n3", nullptr },
+        { "10.0.0.1", abc, "node-b node-a node-c", nullptr },
+        { "10.0.0.2", abc, "node-b node-c node-a", nullptr },
+        { "10.20.30.1", edges, "edge-b worker-a edge-a worker-b", nullptr },
+        { "10.20.30.1", iris, "iris2 iris1", nullptr },
+        { "10.20.30.2", iris, "iris1 iris2", nullptr },
         { "192.168.1.200", five_nodes, "n1 worker-b worker-a n2 n3",
                 "061da39227ebd145abe7a5877b5dd9fa1305358ebf86e941f32bdd9549e07ba5" },
         { "10.4.11.7", five_nodes, "n3 worker-b worker-a n1 n2",
@@ -55,7 +55,7 @@ static const struct elect_claim simple_claim = {
 
 TEST(ranks_match_known_vectors, .rows = ARRAY_LEN(vectors))
 {
-        CLEANUP(elect_freep) struct elect *e = NULL;
+        CLEANUP(elect_freep) struct elect *e = nullptr;
         struct elect_node nodes[MAX_NODES] = { 0 };
         struct elect_node_result node_results[MAX_NODES];
         struct elect_result res;
@@ -126,7 +126,7 @@ static const char *read_mask(const char *p, uint64_t *ret)
 static void build_claim(struct test_claims *b, size_t c, const char *text)
 {
         struct elect_claim *claim = &b->claims[c];
-        struct test_l2adv *l2adv = NULL;
+        struct test_l2adv *l2adv = nullptr;
         char *end;
 
         claim->local_endpoints = b->local[c];
@@ -247,7 +247,7 @@ static void format_statuses(char out[static 8], const struct elect_node_result *
 
 TEST(assigns_status_to_every_node, .rows = ARRAY_LEN(cases))
 {
-        CLEANUP(elect_freep) struct elect *e = NULL;
+        CLEANUP(elect_freep) struct elect *e = nullptr;
         struct elect_node nodes[8];
         struct elect_node_result node_results[8];
         struct elect_result res;
@@ -263,7 +263,7 @@ TEST(assigns_status_to_every_node, .rows = ARRAY_LEN(cases))
                 res.reason == cases[_i].reason, "%s: %s", cases[_i].name, announce_reason_name(res.reason));
         ck_assert_msg(strcmp(got, cases[_i].statuses) == 0, "%s: %s, not %s", cases[_i].name, got,
                 cases[_i].statuses);
-        ck_assert((res.chosen == SIZE_MAX) == (strchr(got, 'C') == NULL));
+        ck_assert((res.chosen == SIZE_MAX) == (strchr(got, 'C') == nullptr));
 
         /* Reversing the order of the claims must not change the result. */
         for (size_t c = 0; c < in.n_claims / 2; c++) {
@@ -316,8 +316,8 @@ static void make_random_input(struct random_input *w, struct rng *rng)
         }
         for (size_t a = 0; a < 3; a++)
                 w->l2advs[a] = (struct elect_l2adv){ .selected_nodes = w->covers[a],
-                        .tainted_nodes = a == 0 ? w->local[1] : NULL,
-                        .scores = rng_below(rng, 2) ? w->scores[a] : NULL };
+                        .tainted_nodes = a == 0 ? w->local[1] : nullptr,
+                        .scores = rng_below(rng, 2) ? w->scores[a] : nullptr };
         for (size_t c = 0; c < 2; c++) {
                 w->claims[c] = (struct elect_claim){ .any_endpoint = rng_below(rng, 8) > 0,
                         .local_policy = rng_below(rng, 2) > 0,
@@ -355,7 +355,7 @@ static void swap_nodes(struct random_input *w, size_t a, size_t b)
 
 TEST(winner_is_stable_under_reordering_and_removal, .rows = 5)
 {
-        CLEANUP(elect_freep) struct elect *e = NULL;
+        CLEANUP(elect_freep) struct elect *e = nullptr;
         struct rng rng = { (uint64_t)_i * 7919 + 1 };
         struct elect_node_result node_results[MAX_NODES];
         struct elect_result first, again;
@@ -368,13 +368,13 @@ TEST(winner_is_stable_under_reordering_and_removal, .rows = 5)
 
                 make_random_input(&w, &rng);
                 elect_run(&first, e, &w.in, node_results);
-                winner = first.chosen == SIZE_MAX ? NULL : w.nodes[first.chosen].name;
+                winner = first.chosen == SIZE_MAX ? nullptr : w.nodes[first.chosen].name;
                 for (unsigned i = 0; i < 20; i++)
                         swap_nodes(&w, rng_below(&rng, w.in.n_nodes), rng_below(&rng, w.in.n_nodes));
                 elect_run(&again, e, &w.in, node_results);
                 ck_assert_int_eq(again.reason, first.reason);
                 ck_assert_uint_eq(again.n_candidates, first.n_candidates);
-                ck_assert(winner == (again.chosen == SIZE_MAX ? NULL : w.nodes[again.chosen].name));
+                ck_assert(winner == (again.chosen == SIZE_MAX ? nullptr : w.nodes[again.chosen].name));
 
                 /* Remove a node other than the winner: swap it to the end of the list and shorten the
                  * list. */
@@ -452,7 +452,7 @@ TEST(each_node_has_its_own_advertisement)
                 nodes[i] = (struct elect_node){ .name = "node", .has_speaker = true };
                 scores[i] = (int64_t)i + 1;
                 elect_set_bit(selected[i], i);
-                own[i] = (struct elect_l2adv){ selected[i], i % 5 == 0 ? selected[i] : NULL, scores };
+                own[i] = (struct elect_l2adv){ selected[i], i % 5 == 0 ? selected[i] : nullptr, scores };
                 if (i % 3 != 0)
                         l2advs[claim.n_l2advs++] = &own[i];
         }
@@ -476,10 +476,10 @@ TEST(empty_input_elects_no_node)
         struct elect_input in = { .key = "10.0.0.1" };
         struct elect_result res;
 
-        elect_run(&res, e, &in, NULL);
+        elect_run(&res, e, &in, nullptr);
         ck_assert_int_eq(res.reason, REASON_NO_IP);
         ck_assert_uint_eq(res.chosen, SIZE_MAX);
-        elect_rank(e, &in, NULL);
+        elect_rank(e, &in, nullptr);
 }
 
 TEST(every_code_has_a_message)

@@ -28,8 +28,8 @@ static void teardown(void)
 
 static void update(const char *condition, const char *rack, uint64_t now_ms)
 {
-        CLEANUP(json_deletep) cJSON *json = NULL;
-        struct object *node = NULL;
+        CLEANUP(json_deletep) cJSON *json = nullptr;
+        struct object *node = nullptr;
         char text[512];
 
         (void)snprintf(text, sizeof(text),
@@ -38,7 +38,7 @@ static void update(const char *condition, const char *rack, uint64_t now_ms)
                 rack, condition);
         json = cJSON_Parse(text);
         ck_assert_int_eq(node_decode(&node, json), 0);
-        inventory_update_node(inv, NULL, node, now_ms);
+        inventory_update_node(inv, nullptr, node, now_ms);
         (void)object_free(node);
 }
 
@@ -115,7 +115,7 @@ static bool is_alive(void *ctx UNUSED, const char *node UNUSED)
 
 TEST(election_waits_only_with_memberlist, .rows = 2)
 {
-        const struct members members = { .is_alive = _i ? is_alive : NULL };
+        const struct members members = { .is_alive = _i ? is_alive : nullptr };
         struct cluster *cluster = cluster_new(inv, 0, &members);
 
         update(CALICO_UP, "a", 1);
@@ -161,10 +161,10 @@ TEST(nodes_share_only_an_equal_internal_ip, .rows = ARRAY_LEN(address_pairs))
                         object_from(node_decode, "{'metadata':{'name':'n%d'},'status':{'addresses':[%s]}}",
                                 i + 1, address_pairs[_i][i]);
 
-                inventory_update_node(inv, NULL, node, 0);
+                inventory_update_node(inv, nullptr, node, 0);
                 (void)object_free(node);
         }
-        ck_assert_int_eq(inventory_ip_shared_with(inv, "n2") != NULL, _i == 0);
+        ck_assert_int_eq(inventory_ip_shared_with(inv, "n2") != nullptr, _i == 0);
         ck_assert_ptr_null(inventory_ip_shared_with(inv, "unknown"));
 }
 

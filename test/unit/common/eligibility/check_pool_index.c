@@ -17,13 +17,13 @@ static const struct object *const pools[] = { &d, &b, &f, &old_b };
 static const struct {
         const char *names[3], *selectors, *positions;
 } cases[] = {
-        { { NULL }, "[]", "0123" },
+        { { nullptr }, "[]", "0123" },
         { { "d" }, "[]", "0" },
         { { "b" }, "[]", "13" },
         { { "f", "d" }, "[]", "02" },
         { { "f", "b", "f" }, "[]", "123" },
         { { "a", "c", "g" }, "[]", "" },
-        { { NULL }, LABELED, "23" },
+        { { nullptr }, LABELED, "23" },
         { { "d", "f" }, LABELED, "023" },
 };
 
@@ -40,7 +40,7 @@ TEST(selects_in_the_order_of_the_pools, .rows = ARRAY_LEN(cases))
 
         for (; list.n < ARRAY_LEN(names) && cases[_i].names[list.n]; list.n++)
                 names[list.n] = cases[_i].names[list.n];
-        ck_assert_int_eq(selector_list_parse(&selectors, a, json, "selectors", false, NULL), 0);
+        ck_assert_int_eq(selector_list_parse(&selectors, a, json, "selectors", false, nullptr), 0);
         s = pool_index_select(&index, &list, &selectors);
         for (size_t i = 0; i < s.n; i++)
                 buf_addf(&found, "%zu", s.v[i]);

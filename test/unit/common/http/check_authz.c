@@ -135,7 +135,7 @@ static const struct {
         const char *name;
         int token_code, token_status;
         const char *token_body;
-        const char *access_body; /* NULL if no SubjectAccessReview is expected. */
+        const char *access_body; /* nullptr if no SubjectAccessReview is expected. */
         int access_status;
         enum authz_result want;
 } reviews[] = {
@@ -148,20 +148,20 @@ static const struct {
         { "access: no status", 0, 201, TOKEN_VALID, "{}", 201, AUTHZ_FAILED },
         { "access: no json", 0, 201, TOKEN_VALID, "<html>", 201, AUTHZ_FAILED },
         { "access: forbidden to ask", 0, 201, TOKEN_VALID, ACCESS_ALLOWED, 403, AUTHZ_FAILED },
-        { "invalid token", 0, 201, TOKEN_INVALID, NULL, 0, AUTHZ_UNAUTHENTICATED },
-        { "authenticated without a user", 0, 201, "{\"status\":{\"authenticated\":true}}", NULL, 0,
+        { "invalid token", 0, 201, TOKEN_INVALID, nullptr, 0, AUTHZ_UNAUTHENTICATED },
+        { "authenticated without a user", 0, 201, "{\"status\":{\"authenticated\":true}}", nullptr, 0,
                 AUTHZ_UNAUTHENTICATED },
         { "anonymous", 0, 201,
-                "{\"status\":{\"authenticated\":true,\"user\":{\"username\":\"system:anonymous\"}}}", NULL, 0,
-                AUTHZ_UNAUTHENTICATED },
+                "{\"status\":{\"authenticated\":true,\"user\":{\"username\":\"system:anonymous\"}}}", nullptr,
+                0, AUTHZ_UNAUTHENTICATED },
         { "user but not authenticated", 0, 201, "{\"status\":{\"authenticated\":false,\"user\":" USER "}}",
-                NULL, 0, AUTHZ_UNAUTHENTICATED },
-        { "token: forbidden to ask", 0, 403, "{\"kind\":\"Status\"}", NULL, 0, AUTHZ_FAILED },
-        { "token: server error", 0, 500, "", NULL, 0, AUTHZ_FAILED },
-        { "token: no answer", -ETIMEDOUT, 0, "", NULL, 0, AUTHZ_FAILED },
-        { "token: cancelled", -ECANCELED, 0, "", NULL, 0, AUTHZ_FAILED },
-        { "token: no status", 0, 201, "{}", NULL, 0, AUTHZ_FAILED },
-        { "token: no json", 0, 201, "", NULL, 0, AUTHZ_FAILED },
+                nullptr, 0, AUTHZ_UNAUTHENTICATED },
+        { "token: forbidden to ask", 0, 403, "{\"kind\":\"Status\"}", nullptr, 0, AUTHZ_FAILED },
+        { "token: server error", 0, 500, "", nullptr, 0, AUTHZ_FAILED },
+        { "token: no answer", -ETIMEDOUT, 0, "", nullptr, 0, AUTHZ_FAILED },
+        { "token: cancelled", -ECANCELED, 0, "", nullptr, 0, AUTHZ_FAILED },
+        { "token: no status", 0, 201, "{}", nullptr, 0, AUTHZ_FAILED },
+        { "token: no json", 0, 201, "", nullptr, 0, AUTHZ_FAILED },
 };
 
 TEST(maps_review_responses_to_results, .rows = ARRAY_LEN(reviews))

@@ -40,11 +40,11 @@ static const struct {
         { "body too big", "POST /v HTTP/1.1\r\nHost: x\r\nContent-Length: 9\r\n\r\n", 413,
                 "413 Content Too Large\n", true },
         { "chunks too big", "POST /v HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n9\r\n", 413,
-                NULL, true },
-        { "bad chunk", "POST /v HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\nx\r\n", 400, NULL,
+                nullptr, true },
+        { "bad chunk", "POST /v HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\nx\r\n", 400, nullptr,
                 true },
         { "no http", "\x16\x03\x01 hello\r\n\r\n", 400, "400 Bad Request\n", true },
-        { "h2 preface", "PRI * HTTP/2.0\r\n\r\n", 501, NULL, true },
+        { "h2 preface", "PRI * HTTP/2.0\r\n\r\n", 501, nullptr, true },
         { "upgrade ignored", "GET /a HTTP/1.1\r\nHost: x\r\nUpgrade: h2c\r\nConnection: Upgrade\r\n\r\n", 200,
                 "GET /a? [-] ", false },
 };
@@ -76,8 +76,8 @@ TEST(accepts_one_byte_at_a_time, .rows = ARRAY_LEN(exchanges))
                 tcp_client_send(&c, p, 1);
                 tcp_client_poll(&c);
         }
-        tcp_client_expect(&c, strncmp(exchanges[_i].text, "HEAD", 4) == 0 ? NULL : "", exchanges[_i].status,
-                exchanges[_i].body);
+        tcp_client_expect(&c, strncmp(exchanges[_i].text, "HEAD", 4) == 0 ? nullptr : "",
+                exchanges[_i].status, exchanges[_i].body);
         tcp_client_close(&c);
         http_handler_stop(&h);
 }
@@ -105,7 +105,7 @@ TEST(handles_pipelined_requests)
 
 TEST(sends_100_continue)
 {
-        CLEANUP(freep) char *interim = NULL;
+        CLEANUP(freep) char *interim = nullptr;
         struct tcp_client c;
         struct http_handler h;
 
@@ -138,7 +138,7 @@ TEST(limits_head_size, .rows = ARRAY_LEN(head_sizes))
         while (text.len < head_sizes[_i].len - 4)
                 buf_addc(&text, 'a');
         buf_adds(&text, "\r\n\r\n");
-        tcp_client_expect(&c, text.p, head_sizes[_i].status, NULL);
+        tcp_client_expect(&c, text.p, head_sizes[_i].status, nullptr);
         tcp_client_close(&c);
         http_handler_stop(&h);
 }
@@ -267,11 +267,11 @@ TEST(recently_used_connections_are_not_evicted)
         http_handler_start(&h, (struct http_server_conf){ .max_connections = 4 });
         tcp_client_open(&used, &h.loop, http_server_port(h.s));
         for (size_t i = 0; i < ARRAY_LEN(idle); i++) {
-                tcp_client_expect(&used, GET("/a"), 200, NULL);
+                tcp_client_expect(&used, GET("/a"), 200, nullptr);
                 tcp_client_open(&idle[i], &h.loop, http_server_port(h.s));
                 tcp_client_poll(&idle[i]);
         }
-        tcp_client_expect(&used, GET("/a"), 200, NULL);
+        tcp_client_expect(&used, GET("/a"), 200, nullptr);
         tcp_client_wait_closed(&idle[0]);
         for (size_t i = 0; i < ARRAY_LEN(idle); i++)
                 tcp_client_close(&idle[i]);
@@ -303,7 +303,7 @@ TEST(busy_connections_are_not_evicted)
         for (size_t i = 0; i < ARRAY_LEN(busy); i++)
                 tcp_client_expect(&busy[i], "", 200, "at last");
         tcp_client_open(&c, &h.loop, http_server_port(h.s));
-        tcp_client_expect(&c, GET("/a"), 200, NULL);
+        tcp_client_expect(&c, GET("/a"), 200, nullptr);
         tcp_client_close(&c);
         for (size_t i = 0; i < ARRAY_LEN(busy); i++)
                 tcp_client_close(&busy[i]);
@@ -407,8 +407,8 @@ TEST(survives_without_file_descriptors)
         tight = old;
         tight.rlim_cur = (rlim_t)c[7].fd + 3; /* Leaves descriptors for two more connections. */
         ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &tight), 0);
-        tcp_client_expect(&c[0], GET("/a"), 200, NULL);
-        tcp_client_expect(&c[1], GET("/a"), 200, NULL);
+        tcp_client_expect(&c[0], GET("/a"), 200, nullptr);
+        tcp_client_expect(&c[1], GET("/a"), 200, nullptr);
         (void)uv_prepare_start(&counter, count_iteration);
         for (uint64_t end = uv_hrtime() + 300000000; uv_hrtime() < end;)
                 tcp_client_poll(&c[0]);
@@ -419,10 +419,10 @@ TEST(survives_without_file_descriptors)
         ck_assert_uint_le(n_iterations, 1);
         ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &old), 0);
         for (size_t i = 0; i < ARRAY_LEN(c); i++)
-                tcp_client_expect(&c[i], GET("/a"), 200, NULL);
+                tcp_client_expect(&c[i], GET("/a"), 200, nullptr);
         for (size_t i = 0; i < ARRAY_LEN(c); i++)
                 tcp_client_close(&c[i]);
-        uv_close((uv_handle_t *)&counter, NULL);
+        uv_close((uv_handle_t *)&counter, nullptr);
         http_handler_stop(&h);
 }
 
@@ -433,10 +433,10 @@ static const struct {
         int want;
         const char *message;
 } addresses[] = {
-        { "", 0, NULL },
-        { "127.0.0.1", 0, NULL },
-        { "0.0.0.0", 0, NULL },
-        { "::1", 0, NULL },
+        { "", 0, nullptr },
+        { "127.0.0.1", 0, nullptr },
+        { "0.0.0.0", 0, nullptr },
+        { "::1", 0, nullptr },
         { "localhost", -EINVAL, "listen on \"localhost\": not an IP address" },
         { "192.0.2.1", -EADDRNOTAVAIL, "listen on 192.0.2.1 port 0: Cannot assign requested address" },
 };
@@ -445,7 +445,7 @@ TEST(listens_on_addresses, .rows = ARRAY_LEN(addresses))
 {
         struct http_server_conf conf = { .address = addresses[_i].address,
                 .on_request = http_handler_on_request };
-        struct http_server *s = NULL;
+        struct http_server *s = nullptr;
         struct err e = { 0 };
         struct http_handler h = { 0 };
 
@@ -463,7 +463,7 @@ TEST(reports_port_in_use)
 {
         struct http_server_conf conf = { .address = "127.0.0.1", .on_request = http_handler_on_request };
         struct err e = { 0 };
-        struct http_server *s = NULL;
+        struct http_server *s = nullptr;
         struct http_handler h;
         char want[80];
 
@@ -492,16 +492,17 @@ TEST(limits_total_body_size)
         }
         tcp_client_send(&c[0], part, sizeof(part));
         tcp_client_send(&c[1], part, sizeof(part));
-        tcp_client_expect(&c[1], "", 503, NULL);
+        tcp_client_expect(&c[1], "", 503, nullptr);
         tcp_client_wait_closed(&c[1]);
         /* A small partial body is accepted while the large body is still buffered. */
         tcp_client_send(&c[2], part, 4 * 1024);
         tcp_client_close(&c[1]);
         tcp_client_open(&c[1], &h.loop, http_server_port(h.s));
-        tcp_client_expect(&c[1], "POST /v HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\n\r\nhello", 200, NULL);
+        tcp_client_expect(
+                &c[1], "POST /v HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\n\r\nhello", 200, nullptr);
         /* The first body alone stays within the limit. */
         tcp_client_send(&c[0], part, 300000 - sizeof(part));
-        tcp_client_expect(&c[0], "", 200, NULL);
+        tcp_client_expect(&c[0], "", 200, nullptr);
         for (size_t i = 0; i < ARRAY_LEN(c); i++)
                 tcp_client_close(&c[i]);
         http_handler_stop(&h);

@@ -26,12 +26,12 @@ TEST(serves_tls)
 
         http_handler_start_tls(&h, (struct http_server_conf){ 0 }, (struct http_server_tls){ 0 });
         tcp_client_open(&c, &h.loop, http_server_port(h.s));
-        ck_assert(tcp_client_handshake(&c, NULL));
+        ck_assert(tcp_client_handshake(&c, nullptr));
         tcp_client_expect(&c, GET("/a"), 200, "GET /a? [-] ");
         tcp_client_expect(&c, "POST /v HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\n\r\nhello", 200,
                 "POST /v? [-] hello");
         http_handler_read_big(&h, &c, GET("/big"), 50);
-        tcp_client_expect(&c, "GET /a HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n", 200, NULL);
+        tcp_client_expect(&c, "GET /a HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n", 200, nullptr);
         tcp_client_wait_closed(&c);
         ck_assert_int_eq(SSL_get_shutdown(c.ssl) & SSL_RECEIVED_SHUTDOWN, SSL_RECEIVED_SHUTDOWN);
         tcp_client_close(&c);
@@ -66,7 +66,7 @@ TEST(negotiates_tls_settings, .rows = ARRAY_LEN(handshakes))
         ck_assert_msg(tcp_client_handshake(&c, &handshakes[_i].client) == handshakes[_i].works, "%s",
                 handshakes[_i].name);
         if (handshakes[_i].works)
-                tcp_client_expect(&c, GET("/a"), 200, NULL);
+                tcp_client_expect(&c, GET("/a"), 200, nullptr);
         else
                 ck_assert(http_handler_dropped(&h, "tls") == 1);
         tcp_client_close(&c);
@@ -134,7 +134,7 @@ static bool presents_certificate(struct http_handler *h, const char *cert)
         bool same = false;
 
         tcp_client_open(&c, &h->loop, http_server_port(h->s));
-        if (tcp_client_handshake(&c, NULL)) {
+        if (tcp_client_handshake(&c, nullptr)) {
                 X509 *peer = SSL_get1_peer_certificate(c.ssl);
                 BIO *bio = BIO_new(BIO_s_mem());
                 char *text;
@@ -154,8 +154,8 @@ static bool reload_was_attempted(void *ctx)
 {
         struct http_handler *h = ctx;
 
-        return http_handler_counter(h, "certwatcher_read_certificate_total", NULL, NULL) +
-                http_handler_counter(h, "certwatcher_read_certificate_errors_total", NULL, NULL) >
+        return http_handler_counter(h, "certwatcher_read_certificate_total", nullptr, nullptr) +
+                http_handler_counter(h, "certwatcher_read_certificate_errors_total", nullptr, nullptr) >
                 h->n_aborted;
 }
 
@@ -180,20 +180,21 @@ TEST(reloads_certificates)
         tcp_client_run_until(&h.loop, reload_was_attempted, &h);
         ck_assert(presents_certificate(&h, first.cert));
         tcp_client_open(&old, &h.loop, http_server_port(h.s));
-        ck_assert(tcp_client_handshake(&old, NULL));
-        tcp_client_expect(&old, GET("/a"), 200, NULL);
+        ck_assert(tcp_client_handshake(&old, nullptr));
+        tcp_client_expect(&old, GET("/a"), 200, nullptr);
 
         /* Only the certificate has changed, so loading fails and the old pair stays in use. */
         files_replace_in(dir, "tls.crt", second.cert);
         h.n_aborted = 1;
         tcp_client_run_until(&h.loop, reload_was_attempted, &h);
-        ck_assert(http_handler_counter(&h, "certwatcher_read_certificate_errors_total", NULL, NULL) == 1);
+        ck_assert(
+                http_handler_counter(&h, "certwatcher_read_certificate_errors_total", nullptr, nullptr) == 1);
         ck_assert(presents_certificate(&h, first.cert));
         files_replace_in(dir, "tls.key", second.key);
         h.n_aborted = 2;
         tcp_client_run_until(&h.loop, reload_was_attempted, &h);
         ck_assert(presents_certificate(&h, second.cert));
-        tcp_client_expect(&old, GET("/a"), 200, NULL); /* The reload did not drop this connection. */
+        tcp_client_expect(&old, GET("/a"), 200, nullptr); /* The reload did not drop this connection. */
         h.n_aborted = 0;
 
         tcp_client_close(&old);
@@ -217,7 +218,7 @@ static bool cert_error_matches(void *ctx)
 
         ck_assert_int_eq(http_server_cert_state(w->s, &reason), HTTP_SERVER_CERT_NONE);
         ck_assert_str_ne(buf_str(&reason), "TLS certificate: ");
-        return strstr(buf_str(&reason), w->want) != NULL;
+        return strstr(buf_str(&reason), w->want) != nullptr;
 }
 
 /* The error message must describe the current state of the files, after any number of checks and any earlier
@@ -285,7 +286,7 @@ static void close_at_step(unsigned step, bool tls)
         for (size_t i = 0; i < ARRAY_LEN(c); i++) {
                 tcp_client_open(&c[i], &h.loop, http_server_port(h.s));
                 if (tls && step > 8)
-                        ck_assert(tcp_client_handshake(&c[i], NULL));
+                        ck_assert(tcp_client_handshake(&c[i], nullptr));
                 tcp_client_send_text(&c[i], requests[i]);
         }
         for (unsigned i = 0; i < step; i++)
@@ -371,7 +372,7 @@ static size_t on_curl_read(char *p, size_t size UNUSED, size_t n UNUSED, void *c
 
 static void *curl_thread(void *ctx)
 {
-        struct curl_slist *headers = curl_slist_append(NULL, "Transfer-Encoding: chunked");
+        struct curl_slist *headers = curl_slist_append(nullptr, "Transfer-Encoding: chunked");
         struct curl_run *run = ctx;
         CURL *curl = curl_easy_init();
         unsigned sent = 0;
@@ -404,7 +405,7 @@ static void *curl_thread(void *ctx)
         curl_slist_free_all(headers);
         curl_easy_cleanup(curl);
         (void)uv_async_send(&run->wake);
-        return NULL;
+        return nullptr;
 }
 
 static void on_wake(uv_async_t *a)
@@ -412,7 +413,7 @@ static void on_wake(uv_async_t *a)
         struct curl_run *run = container_of(a, struct curl_run, wake);
 
         run->done = true;
-        uv_close((uv_handle_t *)a, NULL);
+        uv_close((uv_handle_t *)a, nullptr);
 }
 
 static bool curl_done(void *ctx)
@@ -434,9 +435,9 @@ TEST(interoperates_with_curl, .rows = 2)
         run.port = http_server_port(h.s);
         ck_assert_int_eq(curl_global_init(CURL_GLOBAL_DEFAULT), 0);
         ck_assert_int_eq(uv_async_init(&h.loop, &run.wake, on_wake), 0);
-        ck_assert_int_eq(pthread_create(&thread, NULL, curl_thread, &run), 0);
+        ck_assert_int_eq(pthread_create(&thread, nullptr, curl_thread, &run), 0);
         tcp_client_run_until(&h.loop, curl_done, &run);
-        ck_assert_int_eq(pthread_join(thread, NULL), 0);
+        ck_assert_int_eq(pthread_join(thread, nullptr), 0);
         for (int i = 0; i < 3; i++)
                 ck_assert_int_eq(run.status[i], 200);
         ck_assert_str_eq(run.text[0], "GET /c? [-] ");

@@ -97,7 +97,7 @@ static void on_closed(void *ctx)
         struct fixture *fx = ctx;
 
         fx->n_closed++;
-        fx->t = NULL;
+        fx->t = nullptr;
 }
 
 static struct telemetry_conf default_conf(struct fixture *fx)
@@ -122,7 +122,7 @@ static void prepare(struct fixture *fx)
         ck_assert_int_eq(log_set_level("none"), 0);
         ck_assert_int_eq(uv_loop_init(&fx->loop), 0);
         fx->reg = metrics_new();
-        ck_assert_int_eq(tlsopt_parse(&fx->tls, "", "", "", NULL), 0);
+        ck_assert_int_eq(tlsopt_parse(&fx->tls, "", "", "", nullptr), 0);
 }
 
 static void start(struct fixture *fx, bool plain)
@@ -180,8 +180,8 @@ static const struct {
         { "POST /healthz HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n", true, true, 405,
                 "method not allowed: use GET\n" },
         { GET("/"), true, true, 404, "404 page not found\n" },
-        { GET("/healthz/"), true, true, 404, NULL },
-        { GET("/metrics"), true, true, 404, NULL },
+        { GET("/healthz/"), true, true, 404, nullptr },
+        { GET("/metrics"), true, true, 404, nullptr },
 };
 
 TEST(answers_probes, .rows = ARRAY_LEN(probes))
@@ -213,9 +213,9 @@ TEST(checks_and_reasons_are_optional)
         stop(&fx);
         prepare(&fx);
         conf = default_conf(&fx);
-        conf.is_alive = conf.is_ready = NULL;
+        conf.is_alive = conf.is_ready = nullptr;
         conf.metrics_port = 0;
-        ck_assert_int_eq(telemetry_new(&fx.t, &fx.loop, &conf, NULL), 0);
+        ck_assert_int_eq(telemetry_new(&fx.t, &fx.loop, &conf, nullptr), 0);
         ck_assert_uint_eq(telemetry_metrics_port(fx.t), 0);
         tcp_client_open(&c, &fx.loop, telemetry_health_port(fx.t));
         tcp_client_expect(&c, GET("/healthz"), 200, "ok");
@@ -229,8 +229,8 @@ TEST(checks_and_reasons_are_optional)
 TEST(dropped_series_are_counted)
 {
         CLEANUP(metrics_freep) struct metrics *reg = metrics_new();
-        struct metrics_family *full =
-                metrics_family(reg, METRIC_GAUGE, "full", "", (const char *const[]){ "n", NULL }, NULL, 0);
+        struct metrics_family *full = metrics_family(
+                reg, METRIC_GAUGE, "full", "", (const char *const[]){ "n", nullptr }, nullptr, 0);
         struct telemetry *t;
         uv_loop_t loop;
         struct err e = { 0 };
@@ -240,27 +240,28 @@ TEST(dropped_series_are_counted)
         ck_assert_int_eq(telemetry_new(&t, &loop, &(struct telemetry_conf){ .reg = reg }, &e), 0);
         for (int i = 0; i < METRIC_SERIES_MAX + 3; i++) {
                 (void)snprintf(n, sizeof(n), "%06d", i);
-                ck_assert_int_eq(metrics_with(full, n) != NULL, i < METRIC_SERIES_MAX);
+                ck_assert_int_eq(metrics_with(full, n) != nullptr, i < METRIC_SERIES_MAX);
         }
         ck_assert_double_eq(series_value(metrics_series(
                                     metrics_family(reg, METRIC_COUNTER,
-                                            "metallb_metrics_series_dropped_total", "", NULL, NULL, 0),
-                                    NULL)),
+                                            "metallb_metrics_series_dropped_total", "", nullptr, nullptr, 0),
+                                    nullptr)),
                 3);
-        telemetry_close(t, NULL, NULL);
+        telemetry_close(t, nullptr, nullptr);
         (void)uv_run(&loop, UV_RUN_DEFAULT);
         ck_assert_int_eq(uv_loop_close(&loop), 0);
 }
 
 TEST(plain_metrics_need_no_token)
 {
-        CLEANUP(freep) char *got = NULL;
+        CLEANUP(freep) char *got = nullptr;
         struct tcp_client c;
         struct fixture fx;
 
         start(&fx, true);
         series_set(
-                metrics_series(metrics_family(fx.reg, METRIC_GAUGE, "metallb_x", "X.", NULL, NULL, 0), NULL),
+                metrics_series(metrics_family(fx.reg, METRIC_GAUGE, "metallb_x", "X.", nullptr, nullptr, 0),
+                        nullptr),
                 7);
         tcp_client_open(&c, &fx.loop, telemetry_metrics_port(fx.t));
         tcp_client_send_text(&c, GET("/metrics"));
@@ -271,8 +272,8 @@ TEST(plain_metrics_need_no_token)
         ck_assert_uint_eq(fx.n_scrapes, 1);
         ck_assert_uint_eq(fx.n_sent, 0);
         tcp_client_expect(&c, "HEAD /metrics HTTP/1.1\r\nHost: x\r\n\r\n", 200, "");
-        tcp_client_expect(&c, "POST /metrics HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n", 405, NULL);
-        tcp_client_expect(&c, GET("/healthz"), 404, NULL);
+        tcp_client_expect(&c, "POST /metrics HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n", 405, nullptr);
+        tcp_client_expect(&c, GET("/healthz"), 404, nullptr);
         tcp_client_close(&c);
         stop(&fx);
 }
@@ -286,13 +287,16 @@ static const struct {
         const char *name, *text, *token, *access;
         int status;
 } scrapes[] = {
-        { "no token", GET("/metrics"), NULL, NULL, 401 },
-        { "basic", "GET /metrics HTTP/1.1\r\nHost: x\r\nAuthorization: Basic eDp5\r\n\r\n", NULL, NULL, 401 },
-        { "other path", "GET /x HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer t\r\n\r\n", NULL, NULL, 404 },
-        { "other method", "PUT /metrics HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n", NULL, NULL, 405 },
-        { "wrong token", SCRAPE("t"), TOKEN_INVALID, NULL, 401 },
+        { "no token", GET("/metrics"), nullptr, nullptr, 401 },
+        { "basic", "GET /metrics HTTP/1.1\r\nHost: x\r\nAuthorization: Basic eDp5\r\n\r\n", nullptr, nullptr,
+                401 },
+        { "other path", "GET /x HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer t\r\n\r\n", nullptr, nullptr,
+                404 },
+        { "other method", "PUT /metrics HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n", nullptr, nullptr,
+                405 },
+        { "wrong token", SCRAPE("t"), TOKEN_INVALID, nullptr, 401 },
         { "no right", SCRAPE("t"), TOKEN_VALID, ACCESS_DENIED, 403 },
-        { "no answer", SCRAPE("t"), "", NULL, 500 },
+        { "no answer", SCRAPE("t"), "", nullptr, 500 },
         { "allowed", SCRAPE("t"), TOKEN_VALID, ACCESS_ALLOWED, 200 },
 };
 
@@ -303,7 +307,7 @@ TEST(authorizes_scrapes, .rows = ARRAY_LEN(scrapes))
 
         start(&fx, false);
         tcp_client_open(&c, &fx.loop, telemetry_metrics_port(fx.t));
-        ck_assert(tcp_client_handshake(&c, NULL));
+        ck_assert(tcp_client_handshake(&c, nullptr));
         tcp_client_send_text(&c, scrapes[_i].text);
         if (scrapes[_i].token) {
                 tcp_client_run_until(&fx.loop, one_review_pending, &fx);
@@ -313,9 +317,9 @@ TEST(authorizes_scrapes, .rows = ARRAY_LEN(scrapes))
                 tcp_client_run_until(&fx.loop, one_review_pending, &fx);
                 complete_review(&fx, 0, scrapes[_i].access);
         }
-        tcp_client_expect(&c, "", scrapes[_i].status, NULL);
+        tcp_client_expect(&c, "", scrapes[_i].status, nullptr);
         if (scrapes[_i].status == 200) { /* The second scrape uses the cached authorization. */
-                tcp_client_expect(&c, SCRAPE("t"), 200, NULL);
+                tcp_client_expect(&c, SCRAPE("t"), 200, nullptr);
                 ck_assert_uint_eq(fx.n_sent, 2);
         }
         ck_assert_uint_eq(fx.n_scrapes, scrapes[_i].status == 200 ? 2 : 0);
@@ -330,7 +334,7 @@ TEST(disconnect_cancels_authorization)
 
         start(&fx, false);
         tcp_client_open(&c, &fx.loop, telemetry_metrics_port(fx.t));
-        ck_assert(tcp_client_handshake(&c, NULL));
+        ck_assert(tcp_client_handshake(&c, nullptr));
         tcp_client_send_text(&c, SCRAPE("t"));
         tcp_client_run_until(&fx.loop, one_review_pending, &fx);
         tcp_client_close(&c);
@@ -372,17 +376,17 @@ TEST(uses_a_certificate_directory)
         prepare(&fx);
         conf = default_conf(&fx);
         conf.cert_dir = dir;
-        ck_assert_int_eq(telemetry_new(&fx.t, &fx.loop, &conf, NULL), 0);
+        ck_assert_int_eq(telemetry_new(&fx.t, &fx.loop, &conf, nullptr), 0);
         tcp_client_open(&c, &fx.loop, telemetry_metrics_port(fx.t));
-        ck_assert(tcp_client_handshake(&c, NULL));
+        ck_assert(tcp_client_handshake(&c, nullptr));
         bio = BIO_new_mem_buf(cert, -1);
-        want = PEM_read_bio_X509(bio, NULL, NULL, NULL);
+        want = PEM_read_bio_X509(bio, nullptr, nullptr, nullptr);
         peer = SSL_get1_peer_certificate(c.ssl);
         ck_assert_int_eq(X509_cmp(want, peer), 0);
         X509_free(want);
         X509_free(peer);
         BIO_free(bio);
-        tcp_client_expect(&c, GET("/metrics"), 401, NULL);
+        tcp_client_expect(&c, GET("/metrics"), 401, nullptr);
         tcp_client_close(&c);
         stop(&fx);
         for (int i = 0; i < 2; i++) {
@@ -405,10 +409,10 @@ static void make_expired(char **ret_cert, char **ret_key)
 
         ck_assert_int_eq(tlsctx_self_signed(&text, ret_key), 0);
         in = BIO_new_mem_buf(*ret_key, -1);
-        key = PEM_read_bio_PrivateKey(in, NULL, NULL, NULL);
+        key = PEM_read_bio_PrivateKey(in, nullptr, nullptr, nullptr);
         BIO_free(in);
         in = BIO_new_mem_buf(text, -1);
-        x = PEM_read_bio_X509(in, NULL, NULL, NULL);
+        x = PEM_read_bio_X509(in, nullptr, nullptr, nullptr);
         BIO_free(in);
         free(text);
         ck_assert_ptr_nonnull(X509_gmtime_adj(X509_getm_notBefore(x), -7200));
@@ -424,10 +428,10 @@ static void make_expired(char **ret_cert, char **ret_key)
 
 static double gauge(struct fixture *fx, const char *name)
 {
-        static const char *const listener[] = { "listener", NULL };
+        static const char *const listener[] = { "listener", nullptr };
 
-        return series_value(
-                metrics_with(metrics_family(fx->reg, METRIC_GAUGE, name, "", listener, NULL, 0), "metrics"));
+        return series_value(metrics_with(
+                metrics_family(fx->reg, METRIC_GAUGE, name, "", listener, nullptr, 0), "metrics"));
 }
 
 struct probe {
@@ -439,7 +443,7 @@ struct probe {
 static bool probe_matches(void *ctx)
 {
         const struct probe *p = ctx;
-        CLEANUP(freep) char *got = NULL;
+        CLEANUP(freep) char *got = nullptr;
         const char *body;
         struct tcp_client c;
         char start[32];
@@ -467,7 +471,7 @@ static time_t started_s;
 /* Other tests let minutes of virtual time pass, so the clock is read before any of them. */
 static void __attribute__((constructor)) note_start(void)
 {
-        started_s = time(NULL);
+        started_s = time(nullptr);
 }
 
 TEST(process_metrics_are_sane)
@@ -512,19 +516,19 @@ static const struct {
 
 TEST(self_signed_certificate_is_valid_after_the_clock_is_corrected, .rows = ARRAY_LEN(wrong_clocks))
 {
-        const int64_t error_ms = MAX(wrong_clocks[_i].start_s, -(int64_t)time(NULL)) * 1000;
+        const int64_t error_ms = MAX(wrong_clocks[_i].start_s, -(int64_t)time(nullptr)) * 1000;
         struct telemetry_conf conf;
         X509 *first, *second, *third;
         struct fixture fx;
 
         prepare(&fx);
         tlsopt_fini(&fx.tls);
-        ck_assert_int_eq(
-                tlsopt_parse(&fx.tls, "VersionTLS12", "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256", "23", NULL),
+        ck_assert_int_eq(tlsopt_parse(&fx.tls, "VersionTLS12", "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256",
+                                 "23", nullptr),
                 0);
         conf = default_conf(&fx);
         clock_simulate_step(error_ms);
-        ck_assert_int_eq(telemetry_new(&fx.t, &fx.loop, &conf, NULL), 0);
+        ck_assert_int_eq(telemetry_new(&fx.t, &fx.loop, &conf, nullptr), 0);
         tlsopt_fini(&fx.tls);
         first = served_certificate(&fx);
         fake_run_for(&fx.loop, 100000);
@@ -532,7 +536,7 @@ TEST(self_signed_certificate_is_valid_after_the_clock_is_corrected, .rows = ARRA
         fake_run_for(&fx.loop, 60000);
         second = served_certificate(&fx);
         ck_assert_int_eq(X509_cmp(first, second) != 0, wrong_clocks[_i].is_replaced);
-        ck_assert(gauge(&fx, "metallb_tls_certificate_expiry_seconds") > (double)time(NULL) + 300000000.0);
+        ck_assert(gauge(&fx, "metallb_tls_certificate_expiry_seconds") > (double)time(nullptr) + 300000000.0);
         ck_assert(gauge(&fx, "metallb_tls_certificate_ok_bool") == 1);
         expect_probe(&fx, 200, "ok");
         fake_run_for(&fx.loop, 100000);
@@ -575,12 +579,12 @@ TEST(reports_certificate_state)
         prepare(&fx);
         conf = default_conf(&fx);
         conf.cert_dir = dir;
-        ck_assert_int_eq(telemetry_new(&fx.t, &fx.loop, &conf, NULL), 0);
+        ck_assert_int_eq(telemetry_new(&fx.t, &fx.loop, &conf, nullptr), 0);
         expect_probe(&fx, 503, "metrics certificate: private key: ");
         ck_assert(gauge(&fx, "metallb_tls_certificate_expiry_seconds") == 0);
         files_write_in(dir, "tls.key", key);
         expect_probe(&fx, 200, "ok");
-        ck_assert(gauge(&fx, "metallb_tls_certificate_expiry_seconds") > (double)time(NULL) + 300000000.0);
+        ck_assert(gauge(&fx, "metallb_tls_certificate_expiry_seconds") > (double)time(nullptr) + 300000000.0);
         ck_assert(gauge(&fx, "metallb_tls_certificate_ok_bool") == 1);
         files_write_in(dir, "tls.crt", old_cert);
         expect_probe(&fx, 200,
@@ -589,7 +593,7 @@ TEST(reports_certificate_state)
         files_write_in(dir, "tls.key", old_key);
         expect_probe(&fx, 200, "ok, but metrics certificate: it has expired");
         fake_run_for(&fx.loop, 60000); /* No self-signed certificate replaces the user's. */
-        ck_assert(gauge(&fx, "metallb_tls_certificate_expiry_seconds") < (double)time(NULL));
+        ck_assert(gauge(&fx, "metallb_tls_certificate_expiry_seconds") < (double)time(nullptr));
         (void)snprintf(path, sizeof(path), "%s/tls.crt", dir);
         ck_assert_int_eq(unlink(path), 0);
         files_write_in(dir, "tls.key", key);
@@ -618,7 +622,7 @@ TEST(closes_at_any_step, .rows = 20, .timeout_s = 120)
         tcp_client_send_text(&probe, GET("/readyz") GET("/healthz"));
         tcp_client_open(&scraper, &fx.loop, telemetry_metrics_port(fx.t));
         if (_i % 2 == 0 && _i > 6)
-                ck_assert(tcp_client_handshake(&scraper, NULL));
+                ck_assert(tcp_client_handshake(&scraper, nullptr));
         tcp_client_send_text(&scraper, SCRAPE("t"));
         for (int i = 0; i < _i; i++)
                 (void)uv_run(&fx.loop, UV_RUN_NOWAIT);
@@ -635,7 +639,7 @@ TEST(closes_without_servers, .timeout_s = 120)
         prepare(&fx);
         conf = default_conf(&fx);
         conf.health_port = conf.metrics_port = 0;
-        ck_assert_int_eq(telemetry_new(&fx.t, &fx.loop, &conf, NULL), 0);
+        ck_assert_int_eq(telemetry_new(&fx.t, &fx.loop, &conf, nullptr), 0);
         stop(&fx);
 }
 

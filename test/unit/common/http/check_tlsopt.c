@@ -20,34 +20,38 @@ static const struct {
         int version;
         const char *want_ciphers, *want_groups, *want_skipped;
 } good_cases[] = {
-        { "", "", "", TLS1_3_VERSION, NULL, NULL, NULL },
-        { "VersionTLS13", "", "", TLS1_3_VERSION, NULL, NULL, NULL },
-        { "VersionTLS12", "", "", TLS1_2_VERSION, NULL, NULL, NULL },
-        { "VersionTLS11", "", "", TLS1_1_VERSION, NULL, NULL, NULL },
-        { "VersionTLS10", "", "", TLS1_VERSION, NULL, NULL, NULL },
-        { "VersionTLS12", ECDSA_AES128, "", TLS1_2_VERSION, "ECDHE-ECDSA-AES128-GCM-SHA256", NULL, NULL },
+        { "", "", "", TLS1_3_VERSION, nullptr, nullptr, nullptr },
+        { "VersionTLS13", "", "", TLS1_3_VERSION, nullptr, nullptr, nullptr },
+        { "VersionTLS12", "", "", TLS1_2_VERSION, nullptr, nullptr, nullptr },
+        { "VersionTLS11", "", "", TLS1_1_VERSION, nullptr, nullptr, nullptr },
+        { "VersionTLS10", "", "", TLS1_VERSION, nullptr, nullptr, nullptr },
+        { "VersionTLS12", ECDSA_AES128, "", TLS1_2_VERSION, "ECDHE-ECDSA-AES128-GCM-SHA256", nullptr,
+                nullptr },
         { "VersionTLS12", RSA_AES256 ", " ECDSA_AES128 " ", "", TLS1_2_VERSION,
-                "ECDHE-RSA-AES256-GCM-SHA384:ECDHE-ECDSA-AES128-GCM-SHA256", NULL, NULL },
+                "ECDHE-RSA-AES256-GCM-SHA384:ECDHE-ECDSA-AES128-GCM-SHA256", nullptr, nullptr },
         { "VersionTLS12", "TLS_AES_128_GCM_SHA256," ECDSA_AES128, "", TLS1_2_VERSION,
-                "ECDHE-ECDSA-AES128-GCM-SHA256", NULL, NULL },
-        { "VersionTLS12", "TLS_AES_128_GCM_SHA256", "", TLS1_3_VERSION, NULL, NULL, NULL },
+                "ECDHE-ECDSA-AES128-GCM-SHA256", nullptr, nullptr },
+        { "VersionTLS12", "TLS_AES_128_GCM_SHA256", "", TLS1_3_VERSION, nullptr, nullptr, nullptr },
         { "VersionTLS12", "TLS_RSA_WITH_RC4_128_SHA," ECDSA_AES128 ",TLS_RSA_WITH_3DES_EDE_CBC_SHA", "",
-                TLS1_2_VERSION, "ECDHE-ECDSA-AES128-GCM-SHA256", NULL,
+                TLS1_2_VERSION, "ECDHE-ECDSA-AES128-GCM-SHA256", nullptr,
                 "TLS_RSA_WITH_RC4_128_SHA,TLS_RSA_WITH_3DES_EDE_CBC_SHA" },
         { "VersionTLS12", NO_CIPHER "," ECDSA_AES128, "", TLS1_2_VERSION, "ECDHE-ECDSA-AES128-GCM-SHA256",
-                NULL, NO_CIPHER },
-        { "VersionTLS12", NO_CIPHER ",TLS_AES_128_GCM_SHA256", "", TLS1_3_VERSION, NULL, NULL, NO_CIPHER },
-        { "VersionTLS12", "TLS_RSA_WITH_AES_128_GCM_SHA256", "", TLS1_2_VERSION, "AES128-GCM-SHA256", NULL,
-                NULL },
-        { "", ECDSA_AES128, "", TLS1_3_VERSION, NULL, NULL, NULL },
-        { "VersionTLS13", "TLS_RSA_WITH_RC4_128_SHA", "65000,29", TLS1_3_VERSION, NULL, "x25519", "65000" },
-        { "", "", "29,23", TLS1_3_VERSION, NULL, "x25519:secp256r1", NULL },
-        { "", "", "25, 24", TLS1_3_VERSION, NULL, "secp521r1:secp384r1", NULL },
-        { "", "", "30", TLS1_3_VERSION, NULL, "x448", NULL },
+                nullptr, NO_CIPHER },
+        { "VersionTLS12", NO_CIPHER ",TLS_AES_128_GCM_SHA256", "", TLS1_3_VERSION, nullptr, nullptr,
+                NO_CIPHER },
+        { "VersionTLS12", "TLS_RSA_WITH_AES_128_GCM_SHA256", "", TLS1_2_VERSION, "AES128-GCM-SHA256", nullptr,
+                nullptr },
+        { "", ECDSA_AES128, "", TLS1_3_VERSION, nullptr, nullptr, nullptr },
+        { "VersionTLS13", "TLS_RSA_WITH_RC4_128_SHA", "65000,29", TLS1_3_VERSION, nullptr, "x25519",
+                "65000" },
+        { "", "", "29,23", TLS1_3_VERSION, nullptr, "x25519:secp256r1", nullptr },
+        { "", "", "25, 24", TLS1_3_VERSION, nullptr, "secp521r1:secp384r1", nullptr },
+        { "", "", "30", TLS1_3_VERSION, nullptr, "x448", nullptr },
         { "VersionTLS12",
                 "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305,TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256", "",
-                TLS1_2_VERSION, "ECDHE-RSA-CHACHA20-POLY1305:ECDHE-ECDSA-CHACHA20-POLY1305", NULL, NULL },
-        { "", "", "65000,29", TLS1_3_VERSION, NULL, "x25519", "65000" },
+                TLS1_2_VERSION, "ECDHE-RSA-CHACHA20-POLY1305:ECDHE-ECDSA-CHACHA20-POLY1305", nullptr,
+                nullptr },
+        { "", "", "65000,29", TLS1_3_VERSION, nullptr, "x25519", "65000" },
         { "VersionTLS12", "TLS_RSA_WITH_RC4_128_SHA," ECDSA_AES128, "65000,29", TLS1_2_VERSION,
                 "ECDHE-ECDSA-AES128-GCM-SHA256", "x25519", "TLS_RSA_WITH_RC4_128_SHA,65000" },
 };
@@ -122,7 +126,7 @@ TEST(group_is_available_if_openssl_has_it)
 {
         struct tlsopt o = { 0 };
 
-        ck_assert_int_eq(tlsopt_parse(&o, "", "", "4588,29", NULL), 0);
+        ck_assert_int_eq(tlsopt_parse(&o, "", "", "4588,29", nullptr), 0);
         ck_assert_str_eq(o.groups, OpenSSL_version_num() >= 0x30500000 ? "X25519MLKEM768:x25519" : "x25519");
         tlsopt_fini(&o);
 }

@@ -39,7 +39,7 @@ static void add_host(char *args)
 
         ck_assert_int_eq(ip_parse(&r->ip, strsep(&args, " ")), 0);
         (void)snprintf(r->mac, sizeof(r->mac), "02:00:00:00:00:0%c", args[0]);
-        r->since_s = w.conf.wall_s - strtol(args + 1, NULL, 10);
+        r->since_s = w.conf.wall_s - strtol(args + 1, nullptr, 10);
 }
 
 static void plan_until_quiet(const char *key)
@@ -67,14 +67,14 @@ static void request_reclaim(const char *ip)
 static void run_clock_command(const char *word, const char *args)
 {
         if (strcmp(word, "wait") == 0) {
-                w.conf.wall_s += strtol(args, NULL, 10);
-                w.now_ms += 1000 * (uint64_t)MAX(strtol(args, NULL, 10), 0L);
+                w.conf.wall_s += strtol(args, nullptr, 10);
+                w.now_ms += 1000 * (uint64_t)MAX(strtol(args, nullptr, 10), 0L);
                 if (ipam_deadline(w.m) <= w.now_ms)
                         ipam_tick(w.m, w.now_ms);
         } else if (strcmp(word, "step") == 0) {
-                w.conf.wall_s += strtol(args, NULL, 10);
+                w.conf.wall_s += strtol(args, nullptr, 10);
         } else if (strcmp(word, "boot") == 0) {
-                w.conf.boot_id = (uint32_t)strtol(args, NULL, 10);
+                w.conf.boot_id = (uint32_t)strtol(args, nullptr, 10);
         } else {
                 ck_assert_str_eq(word, "");
         }
@@ -93,7 +93,7 @@ static void run_command(char *args)
         } else if (strcmp(word, "silent") == 0) {
                 evidence.is_announced = evidence.was_announced = false;
         } else if (strcmp(word, "unknown") == 0 || strcmp(word, "known") == 0) {
-                w.conf.evidence = word[0] == 'k' ? &evidence : NULL;
+                w.conf.evidence = word[0] == 'k' ? &evidence : nullptr;
         } else if (strcmp(word, "keep") == 0) {
                 w.conf.skip_conflicts = false;
         } else if (strcmp(word, "once") == 0 || strcmp(word, "lost") == 0) {
@@ -164,54 +164,56 @@ static void describe(struct buf *out)
 
 static const struct {
         const char *script, *want;
-        const char *says; /* Text that the events or conditions must contain, or NULL. */
+        const char *says; /* Text that the events or conditions must contain, or nullptr. */
 } rows[] = {
         /* An ordinary Service. */
         { PLAN, "10.0.0.1 | +.1 | 0",
                 "from pool \"p\"; 10.0.0.1 assigned at 2026-01-02T03:04:05Z (boot 00000001, 1000 ms)." },
-        { PLAN "; announced; " PLAN, "10.0.0.1 | | 0", NULL },
-        { "host 10.0.0.2 1; " PLAN, "10.0.0.1 | +.1 | 0", NULL },
+        { PLAN "; announced; " PLAN, "10.0.0.1 | | 0", nullptr },
+        { "host 10.0.0.2 1; " PLAN, "10.0.0.1 | +.1 | 0", nullptr },
         /* Skipping. */
-        { PLAN "; " HOST1 PLAN, "10.0.0.2 | -.1 +.2 | 1", NULL },
+        { PLAN "; " HOST1 PLAN, "10.0.0.2 | -.1 +.2 | 1", nullptr },
         { HOST1 PLAN, "10.0.0.2 | -.1 +.2 | 1",
                 "W:AddressInUse: 10.0.0.1 was skipped and set aside for an hour, because another host (MAC 02:00:00:00:00:01)" },
-        { HOSTS3 PLAN "; announced; " PLAN, "10.0.0.4 | -.1 -.2 -.3 | 3", NULL },
-        { PLAN "; wait 4; tick 499; " HOST1 PLAN, "10.0.0.2 | -.1 +.2 | 1", NULL },
+        { HOSTS3 PLAN "; announced; " PLAN, "10.0.0.4 | -.1 -.2 -.3 | 3", nullptr },
+        { PLAN "; wait 4; tick 499; " HOST1 PLAN, "10.0.0.2 | -.1 +.2 | 1", nullptr },
         { "svc a pool=q; pool q 10.0.1.1-10.0.1.2 noauto; host 10.0.1.1 1; " PLAN, "10.0.1.2 | -.1 +.2 | 0",
-                NULL },
+                nullptr },
         { "pool p 10.0.0.1/32; pool q 10.0.1.5/32; " HOST1 PLAN, "10.0.1.5 | -.1 +.5 | 1", "pool=q" },
         { "pool p 10.0.0.1/32 noauto; " PLAN "; wait 600; pool p 10.0.0.1-10.0.0.2; " HOST1 PLAN,
-                "10.0.0.2 | -.1 +.2 | 1", NULL },
+                "10.0.0.2 | -.1 +.2 | 1", nullptr },
         /* A Service that was announced gets another IP, or its former one. */
-        { WORKS "pool p 10.0.0.5-10.0.0.9; " MOVES "host 10.0.0.5 5; " PLAN, "10.0.0.6 | -.5 +.6 | 1", NULL },
+        { WORKS "pool p 10.0.0.5-10.0.0.9; " MOVES "host 10.0.0.5 5; " PLAN, "10.0.0.6 | -.5 +.6 | 1",
+                nullptr },
         { WORKS "pool p 10.0.0.5-10.0.0.9; " MOVES "announced; host 10.0.0.5 5; " PLAN, "10.0.0.5 | | 0",
-                NULL },
-        { WORKS "nopool p; " MOVES "pool p 10.0.0.1-10.0.0.2; " HOST1 PLAN, "10.0.0.2 | -.1 +.2 | 1", NULL },
+                nullptr },
+        { WORKS "nopool p; " MOVES "pool p 10.0.0.1-10.0.0.2; " HOST1 PLAN, "10.0.0.2 | -.1 +.2 | 1",
+                nullptr },
         /* After a reclaim, it gets its previous IP, unless that is gone. */
         { WORKS "pool p 10.0.0.1/32 noauto; pool q 10.0.1.5-10.0.1.6; reclaim 10.0.1.5; " MOVES
                 "host 10.0.1.5 5; " PLAN,
-                "10.0.0.1 | -.5 +.1 | 0", NULL },
+                "10.0.0.1 | -.5 +.1 | 0", nullptr },
         { WORKS "reclaim 10.0.0.5; " MOVES "svc b ip=10.0.0.1; plan d/b; host 10.0.0.5 5; " PLAN,
-                "10.0.0.2 | -.5 +.2 | 1", NULL },
+                "10.0.0.2 | -.5 +.2 | 1", nullptr },
         { WORKS "pool p 10.0.0.1/32 noauto; pool q 10.0.1.5-10.0.1.6; svc a pool=q; " MOVES
                 "svc a; host 10.0.1.5 5; " PLAN,
-                "10.0.1.6 | -.5 +.6 | 0", NULL },
+                "10.0.1.6 | -.5 +.6 | 0", nullptr },
         /* Failed writes and restarts. */
-        { "lost d/a; " HOST1 PLAN, "10.0.0.2 | -.1 +.2 | 1", NULL },
-        { PLAN "; " HOST1 "lost d/a; " PLAN, "10.0.0.2 | -.1 +.2 | 1", NULL },
-        { PLAN "; " HOST1 "lost d/a; restart; " PLAN, "10.0.0.2 | -.1 +.2 | 1", NULL },
+        { "lost d/a; " HOST1 PLAN, "10.0.0.2 | -.1 +.2 | 1", nullptr },
+        { PLAN "; " HOST1 "lost d/a; " PLAN, "10.0.0.2 | -.1 +.2 | 1", nullptr },
+        { PLAN "; " HOST1 "lost d/a; restart; " PLAN, "10.0.0.2 | -.1 +.2 | 1", nullptr },
         { HOSTS3 "once d/a; restart; once d/a; restart; once d/a; restart; " PLAN,
-                "10.0.0.4 | -.1 -.2 -.3 +.4 | 3", NULL },
-        { PLAN "; restart; unknown; " HOST1 PLAN, "10.0.0.1 | +.1 | 0", NULL },
-        { PLAN "; restart; unknown; " HOST1 PLAN "; known; " PLAN, "10.0.0.2 | -.1 +.2 | 1", NULL },
+                "10.0.0.4 | -.1 -.2 -.3 +.4 | 3", nullptr },
+        { PLAN "; restart; unknown; " HOST1 PLAN, "10.0.0.1 | +.1 | 0", nullptr },
+        { PLAN "; restart; unknown; " HOST1 PLAN "; known; " PLAN, "10.0.0.2 | -.1 +.2 | 1", nullptr },
         /* The hour. */
-        { HOST1 PLAN "; wait 3599", "10.0.0.2 | -.1 +.2 | 1", NULL },
-        { HOST1 PLAN "; wait 3600", "10.0.0.2 | -.1 +.2 | 0", NULL },
-        { HOST1 PLAN "; wait 3000; restart; wait 599", "10.0.0.2 | -.1 +.2 | 1", NULL },
-        { HOST1 PLAN "; wait 3000; restart; wait 600", "10.0.0.2 | -.1 +.2 | 0", NULL },
-        { HOST1 PLAN "; wait 3600; restart", "10.0.0.2 | -.1 +.2 | 0", NULL },
-        { HOST1 PLAN "; nosvc a; " PLAN "; svc a; " PLAN, "10.0.0.2 | +.2 | 1", NULL },
-        { HOST1 PLAN "; svc a ip=10.0.0.1; " PLAN, "10.0.0.1 | -.1 | 0", NULL },
+        { HOST1 PLAN "; wait 3599", "10.0.0.2 | -.1 +.2 | 1", nullptr },
+        { HOST1 PLAN "; wait 3600", "10.0.0.2 | -.1 +.2 | 0", nullptr },
+        { HOST1 PLAN "; wait 3000; restart; wait 599", "10.0.0.2 | -.1 +.2 | 1", nullptr },
+        { HOST1 PLAN "; wait 3000; restart; wait 600", "10.0.0.2 | -.1 +.2 | 0", nullptr },
+        { HOST1 PLAN "; wait 3600; restart", "10.0.0.2 | -.1 +.2 | 0", nullptr },
+        { HOST1 PLAN "; nosvc a; " PLAN "; svc a; " PLAN, "10.0.0.2 | +.2 | 1", nullptr },
+        { HOST1 PLAN "; svc a ip=10.0.0.1; " PLAN, "10.0.0.1 | -.1 | 0", nullptr },
         { "pool p 10.0.0.1-10.0.0.2; svc b; " HOST1 "plan d/b; " PLAN, "| | 1",
                 "10.0.0.1 is set aside, because another host (MAC 02:00:00:00:00:01) uses it" },
         /* The search ends. */
@@ -219,62 +221,64 @@ static const struct {
         { SAME3 "once d/a; once d/a; restart; " PLAN "; restart; " PLAN, "10.0.0.3 | -.1 -.2 =.3 | 2",
                 "proxy ARP" },
         { HOST1 "host 10.0.0.2 2; host 10.0.0.3 1; host 10.0.0.4 1; " PLAN,
-                "10.0.0.5 | -.1 -.2 -.3 -.4 +.5 | 4", NULL },
+                "10.0.0.5 | -.1 -.2 -.3 -.4 +.5 | 4", nullptr },
         { HOSTS3 "host 10.0.0.4 4; host 10.0.0.5 5; host 10.0.0.6 6; host 10.0.0.7 7; host 10.0.0.8 8; " PLAN,
                 "10.0.0.8 | -.1 -.2 -.3 -.4 -.5 -.6 -.7 =.8 | 7", "all 8 addresses" },
         { "pool p 10.0.0.1/32; " HOST1 PLAN, "10.0.0.1 | =.1 | 0", "no other address was free" },
-        { "svc a pool=p; pool p 10.0.0.1/32; pool q 10.0.1.0/24; " HOST1 PLAN, "10.0.0.1 | =.1 | 0", NULL },
+        { "svc a pool=p; pool p 10.0.0.1/32; pool q 10.0.1.0/24; " HOST1 PLAN, "10.0.0.1 | =.1 | 0",
+                nullptr },
         /* IPs that never change. */
-        { "keep; " HOST1 PLAN, "10.0.0.1 | | 0", NULL },
-        { PLAN "; keep; " HOST1 PLAN, "10.0.0.1 | | 0", NULL },
-        { "svc a ip=10.0.0.1; " HOST1 PLAN, "10.0.0.1 | | 0", NULL },
-        { PLAN "; svc a lbip=10.0.0.1; " HOST1 PLAN, "10.0.0.1 | +.1 | 0", NULL },
-        { "svc a ip=10.0.0.1; " PLAN "; svc a; " HOST1 PLAN, "10.0.0.1 | | 0", NULL },
-        { "svc a ext=10.0.0.1; " HOST1 PLAN, "10.0.0.1 | | 0", NULL },
-        { "svc a key=k; " HOST1 PLAN, "10.0.0.1 | | 0", NULL },
-        { PLAN "; svc a key=k; " HOST1 PLAN, "10.0.0.1 | +.1 | 0", NULL },
-        { "status d/a [{'ip':'10.0.0.1'}]; restart; " HOST1 PLAN, "10.0.0.1 | | 0", NULL },
-        { "host 10.0.0.1 1 11; " PLAN, "10.0.0.1 | +.1 | 0", NULL },
-        { PLAN "; announced; " HOST1 PLAN, "10.0.0.1 | | 0", NULL },
-        { PLAN "; withdrawn; restart; " HOST1 PLAN, "10.0.0.1 | | 0", NULL },
-        { "record a 10.0.0.2; host 10.0.0.2 2; " PLAN, "10.0.0.2 | | 0", NULL },
+        { "keep; " HOST1 PLAN, "10.0.0.1 | | 0", nullptr },
+        { PLAN "; keep; " HOST1 PLAN, "10.0.0.1 | | 0", nullptr },
+        { "svc a ip=10.0.0.1; " HOST1 PLAN, "10.0.0.1 | | 0", nullptr },
+        { PLAN "; svc a lbip=10.0.0.1; " HOST1 PLAN, "10.0.0.1 | +.1 | 0", nullptr },
+        { "svc a ip=10.0.0.1; " PLAN "; svc a; " HOST1 PLAN, "10.0.0.1 | | 0", nullptr },
+        { "svc a ext=10.0.0.1; " HOST1 PLAN, "10.0.0.1 | | 0", nullptr },
+        { "svc a key=k; " HOST1 PLAN, "10.0.0.1 | | 0", nullptr },
+        { PLAN "; svc a key=k; " HOST1 PLAN, "10.0.0.1 | +.1 | 0", nullptr },
+        { "status d/a [{'ip':'10.0.0.1'}]; restart; " HOST1 PLAN, "10.0.0.1 | | 0", nullptr },
+        { "host 10.0.0.1 1 11; " PLAN, "10.0.0.1 | +.1 | 0", nullptr },
+        { PLAN "; announced; " HOST1 PLAN, "10.0.0.1 | | 0", nullptr },
+        { PLAN "; withdrawn; restart; " HOST1 PLAN, "10.0.0.1 | | 0", nullptr },
+        { "record a 10.0.0.2; host 10.0.0.2 2; " PLAN, "10.0.0.2 | | 0", nullptr },
         { WORKS "nopool p; " MOVES "record a 10.0.0.2; pool p 10.0.0.1-10.0.0.3; host 10.0.0.2 2; " PLAN,
-                "10.0.0.2 | | 0", NULL },
+                "10.0.0.2 | | 0", nullptr },
         { "orphans 3000; svc a note=metallb.io/ip-allocated-from-pool:p; nopool p; status d/a [{'ip':'10.0.0.1'}]; once d/a; wait 4; "
           "once d/a; pool p 10.0.0.1-10.0.0.2; " HOST1 "once d/a; once d/a",
                 "10.0.0.1 | | 0", "ClearAssignment" },
-        { PLAN "; announced; " PLAN "; unknown; status d/a []; " PLAN, "10.0.0.1 | | 0", NULL },
+        { PLAN "; announced; " PLAN "; unknown; status d/a []; " PLAN, "10.0.0.1 | | 0", nullptr },
         /* Without proof that the IP is new, a conflict is only reported. */
         { PLAN "; wait 4; tick 500; " HOST1 PLAN, "10.0.0.1 | =.1 | 0",
                 "W:AddressInUse: 10.0.0.1 was not replaced, although another host (MAC 02:00:00:00:00:01) uses it: it may have been in the status for 5 s" },
         { PLAN "; wait 20; " HOST1 PLAN "; restart; " PLAN, "10.0.0.1 | =.1 | 0", ":01, too late)" },
-        { PLAN "; wait 5; restart; " HOST1 PLAN, "10.0.0.1 | =.1 | 0", NULL },
-        { PLAN "; wait 20; step -20; restart; " HOST1 PLAN, "10.0.0.1 | =.1 | 0", NULL },
-        { PLAN "; step 6; " HOST1 PLAN, "10.0.0.1 | =.1 | 0", NULL },
-        { PLAN "; wait -11; host 10.0.0.1 1 -11; " PLAN, "10.0.0.1 | =.1 | 0", NULL },
-        { PLAN "; boot 2; restart; " HOST1 PLAN, "10.0.0.1 | =.1 | 0", NULL },
-        { "boot 0; " PLAN "; " HOST1 PLAN, "10.0.0.1 | =.1 | 0", NULL },
-        { "once d/a; wait 20; status d/a []; " HOST1 PLAN, "10.0.0.1 | =.1 | 0", NULL },
+        { PLAN "; wait 5; restart; " HOST1 PLAN, "10.0.0.1 | =.1 | 0", nullptr },
+        { PLAN "; wait 20; step -20; restart; " HOST1 PLAN, "10.0.0.1 | =.1 | 0", nullptr },
+        { PLAN "; step 6; " HOST1 PLAN, "10.0.0.1 | =.1 | 0", nullptr },
+        { PLAN "; wait -11; host 10.0.0.1 1 -11; " PLAN, "10.0.0.1 | =.1 | 0", nullptr },
+        { PLAN "; boot 2; restart; " HOST1 PLAN, "10.0.0.1 | =.1 | 0", nullptr },
+        { "boot 0; " PLAN "; " HOST1 PLAN, "10.0.0.1 | =.1 | 0", nullptr },
+        { "once d/a; wait 20; status d/a []; " HOST1 PLAN, "10.0.0.1 | =.1 | 0", nullptr },
         { PLAN "; wait 4; " HOST1 PLAN "; wait 4; host 10.0.0.2 2; " PLAN, "10.0.0.3 | -.1 -.2 +.3 | 2",
-                NULL },
+                nullptr },
         /* A replacement that is not written in time is given up. */
-        { PLAN "; " HOST1 "lost d/a; wait 5; " PLAN, "10.0.0.1 | =.1 | 0", NULL },
-        { PLAN "; " HOST1 "lost d/a; wait 5; unknown; " PLAN, "10.0.0.1 | +.1 | 0", NULL },
-        { PLAN "; " HOST1 "lost d/a; wait 5; svc a ip=10.0.0.5; " PLAN, "10.0.0.5 | | 1", NULL },
-        { DUAL PLAN "; " HOST1 "lost d/a; wait 5; " PLAN, "10.0.0.1 fd00::1 | =.1 +:1 | 0", NULL },
+        { PLAN "; " HOST1 "lost d/a; wait 5; " PLAN, "10.0.0.1 | =.1 | 0", nullptr },
+        { PLAN "; " HOST1 "lost d/a; wait 5; unknown; " PLAN, "10.0.0.1 | +.1 | 0", nullptr },
+        { PLAN "; " HOST1 "lost d/a; wait 5; svc a ip=10.0.0.5; " PLAN, "10.0.0.5 | | 1", nullptr },
+        { DUAL PLAN "; " HOST1 "lost d/a; wait 5; " PLAN, "10.0.0.1 fd00::1 | =.1 +:1 | 0", nullptr },
         /* Dual stack: the other IP may already be announced, and stays. */
-        { DUAL PLAN "; announced; " PLAN "; " HOST1 PLAN, "10.0.0.2 fd00::1 | -.1 +:1 +.2 | 1", NULL },
-        { DUAL "host fd00::1 1; " PLAN, "10.0.0.1 fd00::2 | +.1 -:1 +:2 | 1", NULL },
+        { DUAL PLAN "; announced; " PLAN "; " HOST1 PLAN, "10.0.0.2 fd00::1 | -.1 +:1 +.2 | 1", nullptr },
+        { DUAL "host fd00::1 1; " PLAN, "10.0.0.1 fd00::2 | +.1 -:1 +:2 | 1", nullptr },
         { DUAL HOST1 "host fd00::1 1; host 10.0.0.2 1; " PLAN, "10.0.0.3 fd00::2 | -.1 -:1 -.2 +:2 +.3 | 3",
-                NULL },
-        { DUAL PLAN "; wait 1; announced; wait 3; " HOST1 PLAN, "10.0.0.2 fd00::1 | -.1 +:1 +.2 | 1", NULL },
-        { DUAL PLAN "; announced; wait 4; " HOST1 PLAN, "10.0.0.1 fd00::1 | +.1 +:1 | 0", NULL },
+                nullptr },
+        { DUAL PLAN "; wait 1; announced; wait 3; " HOST1 PLAN, "10.0.0.2 fd00::1 | -.1 +:1 +.2 | 1",
+                nullptr },
+        { DUAL PLAN "; announced; wait 4; " HOST1 PLAN, "10.0.0.1 fd00::1 | +.1 +:1 | 0", nullptr },
         { DUAL PLAN "; announced; " HOST1 "wait 4; " PLAN "; host 10.0.0.2 2; " PLAN,
-                "10.0.0.3 fd00::1 | -.1 +:1 -.2 +.3 | 2", NULL },
-        { DUAL PLAN "; withdrawn; " HOST1 PLAN, "10.0.0.1 fd00::1 | | 0", NULL },
-        { DUAL PLAN "; wait 60; withdrawn; " PLAN, "10.0.0.1 fd00::1 | +.1 +:1 | 0", NULL },
+                "10.0.0.3 fd00::1 | -.1 +:1 -.2 +.3 | 2", nullptr },
+        { DUAL PLAN "; withdrawn; " HOST1 PLAN, "10.0.0.1 fd00::1 | | 0", nullptr },
+        { DUAL PLAN "; wait 60; withdrawn; " PLAN, "10.0.0.1 fd00::1 | +.1 +:1 | 0", nullptr },
         { PLAN "; announced; " PLAN "; " DUAL HOST1 "host fd00::1 2; " PLAN, "10.0.0.1 fd00::2 | -:1 +:2 | 1",
-                NULL },
+                nullptr },
         { "svc a 46 prefer; pool p 10.0.0.1-10.0.0.2; " HOST1 PLAN, "10.0.0.2 | -.1 +.2 | 1",
                 "without the second family" },
 };
@@ -294,7 +298,7 @@ TEST(skipped_ip_is_not_remembered)
 {
         run_script(PLAN "; " HOST1 PLAN);
         ck_assert_ptr_nonnull(strstr(buf_str(&w.out), "10.0.0.1 skipped"));
-        ck_assert_pstr_eq(ipam_fixture_find_svc(&w, "d/a")->former_ips, NULL);
+        ck_assert_pstr_eq(ipam_fixture_find_svc(&w, "d/a")->former_ips, nullptr);
         ipam_fixture_fini(&w);
 }
 

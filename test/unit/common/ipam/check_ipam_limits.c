@@ -38,7 +38,7 @@ static int allocate_plain(struct ipam *m, size_t i)
         char key[32];
 
         fill_request(&q, key, i);
-        return ipam_allocate(m, &q, 0, NULL);
+        return ipam_allocate(m, &q, 0, nullptr);
 }
 
 static void add_changed(void *names, const struct ipam_pool_info *info)
@@ -83,7 +83,7 @@ TEST(fills_a_slash_16_pool)
                 /* No assertions in the loop, because they would cost more than the code being measured. */
                 q.key = keys[i];
                 q.name = keys[i] + 3;
-                r |= ipam_allocate(w->m, &q, 0, NULL);
+                r |= ipam_allocate(w->m, &q, 0, nullptr);
         }
         start = unit_cpu_s() - start;
         ck_assert_int_eq(r, 0);
@@ -197,7 +197,7 @@ TEST(release_wakes_one_of_many_waiters)
                 (void)snprintf(key, sizeof(key), "ns/svc-%05zu", i + N_ALLOCATED);
                 MUST(runnable && strcmp(runnable, key) == 0);
                 MUST(allocate_plain(w->m, i + N_ALLOCATED) == (0));
-                MUST(ipam_next_runnable(w->m) == NULL);
+                MUST(ipam_next_runnable(w->m) == nullptr);
         }
         ck_assert_msg(unit_cpu_s() - start < 10, "took %.2f s", unit_cpu_s() - start);
         if (getenv("SHOW_TIMES"))
@@ -225,7 +225,7 @@ TEST(thousands_of_services_share_one_key)
                 q.share_key = "k";
                 q.ports = &port;
                 q.n_ports = 1;
-                MUST(ipam_allocate(w->m, &q, 0, NULL) == 0);
+                MUST(ipam_allocate(w->m, &q, 0, nullptr) == 0);
         }
         ipam_get_stats(w->m, &stats);
         ck_assert_uint_eq(stats.n_allocated, N / 2);
@@ -246,7 +246,7 @@ static int allocate_shared(struct ipam *m, size_t i)
         q.share_key = "k";
         q.ports = &port;
         q.n_ports = 1;
-        return ipam_allocate(m, &q, 0, NULL);
+        return ipam_allocate(m, &q, 0, nullptr);
 }
 
 /* 10,000 Services have the same sharing key and port, so no waiter can share with any owner. The rejection
@@ -270,7 +270,7 @@ TEST(release_wakes_few_waiters_with_same_key)
                 (void)snprintf(key, sizeof(key), "ns/svc-%05zu", i);
                 MUST(ipam_release(w->m, key, 0));
                 for (; (runnable = ipam_next_runnable(w->m)); n_runnable++)
-                        (void)allocate_shared(w->m, strtoul(strchr(runnable, '-') + 1, NULL, 10));
+                        (void)allocate_shared(w->m, strtoul(strchr(runnable, '-') + 1, nullptr, 10));
                 (void)snprintf(key, sizeof(key), "ns/svc-%05zu", i + N_ALLOCATED);
                 MUST(ipam_get_assignment(w->m, key, &assigned) && assigned.n == 1);
         }
@@ -301,7 +301,7 @@ static int allocate_by_group(struct ipam *m, size_t i)
         } else if (i / GROUP_SIZE == 2) {
                 q.share_key = strchr(key, '-');
         }
-        return ipam_allocate(m, &q, 0, NULL);
+        return ipam_allocate(m, &q, 0, nullptr);
 }
 
 /* For every second released address, the Service that requested it has been deleted, so the oldest Service
@@ -331,7 +331,7 @@ TEST(release_checks_few_of_many_distinct_queues)
                 took -= unit_cpu_s();
                 MUST(ipam_release(w->m, key, 0));
                 for (; (runnable = ipam_next_runnable(w->m)); n_runnable++)
-                        (void)allocate_by_group(w->m, strtoul(strchr(runnable, '-') + 1, NULL, 10));
+                        (void)allocate_by_group(w->m, strtoul(strchr(runnable, '-') + 1, nullptr, 10));
                 took += unit_cpu_s();
                 n_checked += ipam_audit_n_checked_queues(w->m);
                 (void)snprintf(

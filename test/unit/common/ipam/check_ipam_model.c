@@ -201,7 +201,7 @@ static void read_status(struct run *r)
         for (int i = 0; i < MODEL_SVCS; i++) {
                 struct model_svc *s = &r->m.svcs[i];
                 const struct ipam_fixture_svc *stored =
-                        s->exists ? ipam_fixture_find_svc(&r->w, model_key_text(i, key)) : NULL;
+                        s->exists ? ipam_fixture_find_svc(&r->w, model_key_text(i, key)) : nullptr;
                 const char *p = stored && stored->ingress ? stored->ingress : "";
 
                 read_former(r, s, stored && stored->former_ips ? stored->former_ips : "");
@@ -242,7 +242,7 @@ static void snapshot(struct run *r)
 
 static int index_of(const char *key)
 {
-        return (int)strtol(strchr(key, '/') + 2, NULL, 10);
+        return (int)strtol(strchr(key, '/') + 2, nullptr, 10);
 }
 
 static void plan_and_compare(struct run *r, const char *key)
@@ -689,7 +689,7 @@ static void op_status(struct run *r)
         if (chance(r, 50) || model_looks_foreign(&r->m, &r->m.svcs[i], r->injected_ip[i])) {
                 r->injected_ip[i] = MODEL_NONE;
                 run_command(r, "-- %s: status is wiped", model_key_text(i, key));
-                ipam_fixture_set_status(&r->w, key, NULL);
+                ipam_fixture_set_status(&r->w, key, nullptr);
         } else {
                 (void)snprintf(text, sizeof(text), "[{'ip':'%s'}]", model_ip_text(r->injected_ip[i], ip));
                 run_command(r, "-- %s: another client writes %s", model_key_text(i, key), text);
@@ -835,7 +835,7 @@ static void op_stale(struct run *r)
         now = TAKE(s->ingress);
         (void)snprintf(text, sizeof(text), "[{'ip':'%s'}]", model_ip_text(some_ip(r, false), ip));
         run_command(r, "-- %s: stale %s", key, text);
-        ipam_fixture_set_status(&r->w, key, chance(r, 50) ? text : NULL);
+        ipam_fixture_set_status(&r->w, key, chance(r, 50) ? text : nullptr);
         r->w.stale = true;
         plan(r, i);
         r->w.stale = false;
@@ -1064,7 +1064,7 @@ static void check_write_justified(struct run *r, int i)
 static void check_not_starved(struct run *r, int i)
 {
         const struct model_svc *s = &r->m.svcs[i], *t;
-        const char *missed = model_is_managed(s) ? model_missed_allocation(&r->m, s) : NULL;
+        const char *missed = model_is_managed(s) ? model_missed_allocation(&r->m, s) : nullptr;
 
         if (missed)
                 fail_run(r, "s%02d was not offered: %s", i, missed);
@@ -1107,7 +1107,7 @@ static void check_counters(struct run *r)
                         fail_run(r, "%s exists in only one of the allocator and the model", name);
                 if (!p->exists)
                         continue;
-                if ((info.error != NULL) != p->is_invalid)
+                if ((info.error != nullptr) != p->is_invalid)
                         fail_run(r, "%s: is_invalid is %d: %s", name, p->is_invalid,
                                 info.error ? info.error : "-");
                 if (p->is_invalid)
@@ -1210,7 +1210,7 @@ static unsigned long long env_number(const char *name, unsigned long long fallba
 {
         const char *text = getenv(name);
 
-        return text && *text ? strtoull(text, NULL, 10) : fallback;
+        return text && *text ? strtoull(text, nullptr, 10) : fallback;
 }
 
 TEST(random_operations_satisfy_model, .rows = 2)

@@ -52,7 +52,7 @@ TEST(formats_each_reason, .rows = ARRAY_LEN(cases))
         rejections.v[0].other = "d/x";
         ck_assert_str_eq(ipam_format_rejections(&rejections, text), cases[_i].want);
         /* Only the rejections that end within moments have no fix. */
-        ck_assert_int_eq(ipam_rejection_fix(&rejections) == NULL,
+        ck_assert_int_eq(ipam_rejection_fix(&rejections) == nullptr,
                 cases[_i].r.reason == IPAM_PENDING_RELEASE || cases[_i].r.reason == IPAM_IN_OTHER_STATUS);
 }
 

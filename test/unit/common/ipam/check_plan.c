@@ -117,7 +117,7 @@ static void do_remembers(struct ipam_fixture *w, char *args)
         struct ipam_fixture_svc *s = ipam_fixture_find_svc(w, full_key(key, strsep(&args, " ")));
 
         free(s->former_ips);
-        s->former_ips = args ? strdup(args) : NULL;
+        s->former_ips = args ? strdup(args) : nullptr;
         s->o = object_free(s->o);
 }
 
@@ -203,7 +203,7 @@ static void do_moves(struct ipam_fixture *w, const char *names)
 static size_t do_reclaim_all(struct ipam_fixture *w, struct rng *rng)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(1024);
-        struct reclaim_moves l = find_moves(w, a, NULL);
+        struct reclaim_moves l = find_moves(w, a, nullptr);
         size_t n = 0;
 
         for (size_t i = 0; i < l.n; i++) {
@@ -283,8 +283,8 @@ static void do_wipe(struct ipam_fixture *w, const char *key)
         free(s->pool);
         free(s->condition);
         free(s->former_ips);
-        s->pool = s->condition = s->former_ips = NULL;
-        ipam_fixture_set_status(w, key, NULL);
+        s->pool = s->condition = s->former_ips = nullptr;
+        ipam_fixture_set_status(w, key, nullptr);
 }
 
 static void do_replace(struct ipam_fixture *w, const char *key)
@@ -292,7 +292,7 @@ static void do_replace(struct ipam_fixture *w, const char *key)
         struct ipam_fixture_svc *s = ipam_fixture_find_svc(w, key);
 
         free(s->pool);
-        s->pool = NULL;
+        s->pool = nullptr;
         s->o = object_free(s->o);
 }
 
@@ -351,11 +351,11 @@ static void run_command(struct ipam_fixture *w, const char *line)
         else if (strcmp(verb, "no-records") == 0)
                 w->conf.omits_records = true;
         else if (strcmp(verb, "clock") == 0)
-                w->conf.wall_s = strtoll(args, NULL, 10);
+                w->conf.wall_s = strtoll(args, nullptr, 10);
         else if (strcmp(verb, "early") == 0)
                 do_early(w, full_key(key, args));
         else if (strcmp(verb, "restart") == 0)
-                do_restart(w, args ? strtoull(args, NULL, 10) : 1);
+                do_restart(w, args ? strtoull(args, nullptr, 10) : 1);
         else if (strcmp(verb, "status") == 0)
                 do_status(w, args);
         else if (strcmp(verb, "wipe") == 0)
@@ -520,7 +520,7 @@ TEST(describing_a_long_ingress_list_takes_linear_memory)
 {
         enum { N = 200, NAME_LEN = 250 };
         CLEANUP(arena_freep) struct arena *a = arena_new(512);
-        CLEANUP(ipam_freep) struct ipam *m = NULL;
+        CLEANUP(ipam_freep) struct ipam *m = nullptr;
         struct service_ingress ingress[N];
         const struct service s = { .ingress = ingress, .n_ingress = N };
         char name[NAME_LEN + 1] = "";

@@ -143,7 +143,7 @@ static bool is_advertised(const struct scenario *c, const struct padding *p)
         CLEANUP(buf_fini) struct buf meta = BUF_INIT, status = BUF_INIT;
         CLEANUP(object_freep)
         struct object *
-                s = NULL,
+                s = nullptr,
                *adv = object_from(l2adv_decode,
                        "{'metadata':{'name':'a'},'spec':{'serviceSelectors':[{'matchExpressions':[{'key':'z',%s}]}]}}",
                        expressions[c->op]);

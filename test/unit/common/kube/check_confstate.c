@@ -40,7 +40,7 @@ static void fixture_init_with(struct fixture *r, const struct confstate_conf *wi
         log_set_fd(open("/dev/null", O_WRONLY));
         ck_assert_int_eq(uv_loop_init(&r->loop), 0);
         r->api = fake_kube_new(&r->loop);
-        r->kube = connect_kube(&r->loop, fake_kube_url(r->api), NULL, NULL);
+        r->kube = connect_kube(&r->loop, fake_kube_url(r->api), nullptr, nullptr);
         state.kube = r->kube;
         state.ns = "lb";
         ck_assert_int_eq(confstate_new(&r->state, &r->loop, &state), 0);
@@ -169,7 +169,7 @@ TEST(repairs_external_changes)
         const cJSON *owners;
         struct fixture r;
 
-        fixture_init(&r, NULL);
+        fixture_init(&r, nullptr);
         confstate_report(r.state, CONFSTATE_VALID, "");
         expect_writes(&r, "POST configurationstates; PATCH configurationstates/status; ");
         ck_assert_str_eq(json_str_at(condition(&r, "controller"), "type", ""), "poolReconcilerValid");
@@ -302,7 +302,7 @@ TEST(only_missing_permission_is_logged, .rows = 3)
         fake_run_for(&r.loop, 10 * 60000);
         text = log_end(log);
         hint = strstr(text, "rbac.create=true");
-        ck_assert_msg((hint != NULL) == (_i > 0) && !(hint && strstr(hint + 1, "rbac.")), "%s", text);
+        ck_assert_msg((hint != nullptr) == (_i > 0) && !(hint && strstr(hint + 1, "rbac.")), "%s", text);
         fixture_fini(&r);
 }
 

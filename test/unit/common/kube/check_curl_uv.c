@@ -72,17 +72,17 @@ TEST(reset_does_not_wait_for_a_lookup)
         hangs = CAN_ABANDON_LOOKUPS;
         ck_assert_int_eq(curl_global_init(CURL_GLOBAL_DEFAULT), CURLE_OK);
         ck_assert_int_eq(uv_loop_init(&loop), 0);
-        ck_assert_int_eq(curl_uv_new(&cu, &loop, on_done, NULL), 0);
+        ck_assert_int_eq(curl_uv_new(&cu, &loop, on_done, nullptr), 0);
         curl_uv_start(cu);
         easy = start_transfer(cu);
-        ck_assert(fake_run_until(&loop, lookup_has_started, NULL));
+        ck_assert(fake_run_until(&loop, lookup_has_started, nullptr));
         curl_uv_remove(cu, easy);
         curl_easy_cleanup(easy);
         curl_uv_reset(cu);
         ck_assert_msg(!has_timed_out, "the event loop waited for the lookup");
         hangs = false;
-        ck_assert(fake_run_until(&loop, lookups_have_finished, NULL));
-        curl_uv_close(cu, NULL, NULL);
+        ck_assert(fake_run_until(&loop, lookups_have_finished, nullptr));
+        curl_uv_close(cu, nullptr, nullptr);
         fake_finish_loop(&loop);
 }
 

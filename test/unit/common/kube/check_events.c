@@ -38,8 +38,8 @@ static void body_of(const struct event_entry *e, cJSON **ret)
 
 TEST(new_event_is_written_immediately)
 {
-        CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
-        CLEANUP(json_deletep) cJSON *json = NULL;
+        CLEANUP(event_correlator_freep) struct event_correlator *b = nullptr;
+        CLEANUP(json_deletep) cJSON *json = nullptr;
         CLEANUP(buf_fini) struct buf name = BUF_INIT;
         const struct event_spec t = { .object = &service,
                 .type = EVENT_WARNING,
@@ -95,7 +95,7 @@ TEST(new_event_is_written_immediately)
 TEST(timestamps_follow_a_clock_that_is_set_back)
 {
         CLEANUP(event_correlator_freep) struct event_correlator *b = event_correlator_new();
-        CLEANUP(json_deletep) cJSON *json = NULL;
+        CLEANUP(json_deletep) cJSON *json = nullptr;
         struct event_spec t = { .object = &service, .reason = "Before", .message = "m" };
 
         ck_assert_int_eq(event_correlator_record(b, 0, WALL + 60000000000u, &t), 0);
@@ -108,9 +108,9 @@ TEST(timestamps_follow_a_clock_that_is_set_back)
 
 TEST(cluster_scoped_objects_go_to_default)
 {
-        CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
-        CLEANUP(json_deletep) cJSON *json = NULL;
-        const struct event_object node = { "v1", "Node", "", "n1", NULL };
+        CLEANUP(event_correlator_freep) struct event_correlator *b = nullptr;
+        CLEANUP(json_deletep) cJSON *json = nullptr;
+        const struct event_object node = { "v1", "Node", "", "n1", nullptr };
         const struct event_spec t = { .object = &node, .reason = "R", .message = "m" };
         struct event_entry *e;
 
@@ -149,7 +149,7 @@ static bool written_again(struct event_correlator *b, uint64_t ms)
 
 TEST(first_repeats_are_written_promptly)
 {
-        CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
+        CLEANUP(event_correlator_freep) struct event_correlator *b = nullptr;
         struct event_entry *e;
 
         e = written_once(&b);
@@ -174,8 +174,8 @@ TEST(first_repeats_are_written_promptly)
 
 TEST(later_repeats_are_written_once_a_minute)
 {
-        CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
-        CLEANUP(json_deletep) cJSON *json = NULL;
+        CLEANUP(event_correlator_freep) struct event_correlator *b = nullptr;
+        CLEANUP(json_deletep) cJSON *json = nullptr;
         struct event_entry *e;
         int64_t count;
 
@@ -214,7 +214,7 @@ static const struct {
 
 TEST(entry_expires_after_ten_minutes, .rows = ARRAY_LEN(expiry_cases))
 {
-        CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
+        CLEANUP(event_correlator_freep) struct event_correlator *b = nullptr;
         struct event_entry *e;
 
         e = written_once(&b);
@@ -225,7 +225,7 @@ TEST(entry_expires_after_ten_minutes, .rows = ARRAY_LEN(expiry_cases))
 
 TEST(writes_are_rate_limited)
 {
-        CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
+        CLEANUP(event_correlator_freep) struct event_correlator *b = nullptr;
         char name[16];
         unsigned n = 0;
         uint64_t now = 5000;
@@ -254,7 +254,7 @@ TEST(writes_are_rate_limited)
 
 TEST(events_per_object_are_limited)
 {
-        CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
+        CLEANUP(event_correlator_freep) struct event_correlator *b = nullptr;
         char message[32];
         unsigned n = 0;
 
@@ -273,7 +273,7 @@ TEST(events_per_object_are_limited)
 
 TEST(entry_count_is_bounded)
 {
-        CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
+        CLEANUP(event_correlator_freep) struct event_correlator *b = nullptr;
         struct event_entry *e;
         char name[16];
 
@@ -295,7 +295,7 @@ TEST(entry_count_is_bounded)
  * number stay cached. */
 TEST(burst_on_many_objects_is_written_once_each)
 {
-        CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
+        CLEANUP(event_correlator_freep) struct event_correlator *b = nullptr;
         unsigned n_written = 0;
         uint64_t now = 0;
         char name[16];
@@ -331,7 +331,7 @@ TEST(burst_on_many_objects_is_written_once_each)
 
 TEST(failed_write_is_retried_with_backoff)
 {
-        CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
+        CLEANUP(event_correlator_freep) struct event_correlator *b = nullptr;
         static const uint64_t pauses[] = { 1000, 2000, 4000, 8000, 16000, 32000, 32000 };
         uint64_t now = 0;
         struct event_entry *e;
@@ -355,8 +355,8 @@ TEST(failed_write_is_retried_with_backoff)
 
 TEST(handles_retry_after_expiry_and_rejection)
 {
-        CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
-        CLEANUP(json_deletep) cJSON *json = NULL;
+        CLEANUP(event_correlator_freep) struct event_correlator *b = nullptr;
+        CLEANUP(json_deletep) cJSON *json = nullptr;
         struct event_entry *e;
 
         b = event_correlator_new();
@@ -385,7 +385,7 @@ TEST(handles_retry_after_expiry_and_rejection)
 
 TEST(names_and_messages_are_truncated)
 {
-        CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
+        CLEANUP(event_correlator_freep) struct event_correlator *b = nullptr;
         CLEANUP(buf_fini) struct buf name = BUF_INIT, body = BUF_INIT;
         char object[300], message[5000];
         struct event_entry *e;
@@ -408,7 +408,7 @@ TEST(names_and_messages_are_truncated)
 
 TEST(names_are_unique)
 {
-        CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
+        CLEANUP(event_correlator_freep) struct event_correlator *b = nullptr;
         CLEANUP(buf_fini) struct buf one = BUF_INIT, two = BUF_INIT;
 
         b = event_correlator_new();
@@ -459,14 +459,14 @@ static void on_request(void *ctx, struct fake_conn *c, const struct fake_request
 
 static void fixture_open(struct fixture *w, int status)
 {
-        struct kube_conf conf = { .server = NULL };
+        struct kube_conf conf = { .server = nullptr };
 
         w->status = status;
         ck_assert_int_eq(uv_loop_init(&w->loop), 0);
         w->f = fake_http_new(&w->loop, on_request, w);
         conf.server = strdup(fake_http_url(w->f));
         w->reg = metrics_new();
-        ck_assert_int_eq(kube_new(&w->k, &w->loop, &conf, NULL, w->reg, NULL), 0);
+        ck_assert_int_eq(kube_new(&w->k, &w->loop, &conf, nullptr, w->reg, nullptr), 0);
         w->ev = events_new(w->k, "speaker", "n1", w->reg);
         free(conf.server);
 }
@@ -487,10 +487,10 @@ static void fixture_close(struct fixture *w)
 
 static double counter_value(const struct fixture *w, const char *result)
 {
-        static const char *const labels[] = { "result", NULL };
+        static const char *const labels[] = { "result", nullptr };
 
         return series_value(metrics_with(
-                metrics_family(w->reg, METRIC_COUNTER, "metallb_k8s_events_total", "", labels, NULL, 0),
+                metrics_family(w->reg, METRIC_COUNTER, "metallb_k8s_events_total", "", labels, nullptr, 0),
                 result));
 }
 
@@ -585,7 +585,7 @@ TEST(events_wait_during_outage)
         /* Only the four initial writes were attempted, and curl may retry each once. */
         ck_assert_uint_le(w.n_resets, 8);
         w.status = 201;
-        ck_assert_int_eq(kube_send(w.k, NULL, &call), 0);
+        ck_assert_int_eq(kube_send(w.k, nullptr, &call), 0);
         ck_assert(fake_run_until(&w.loop, are_all_written, &w));
         ck_assert(counter_value(&w, "failed") == 0);
         fixture_close(&w);
@@ -702,7 +702,7 @@ static void close_recorder(uv_timer_t *t)
 {
         struct fixture *w = t->data;
 
-        uv_close((uv_handle_t *)t, NULL);
+        uv_close((uv_handle_t *)t, nullptr);
         events_close(w->ev, on_closed, &w->n_closed);
 }
 

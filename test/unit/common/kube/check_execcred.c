@@ -79,7 +79,7 @@ TEST(request_includes_cluster_info)
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         struct execcred x;
 
-        ck_assert_int_eq(execcred_parse_config(&x, a, &conf, NULL), 0);
+        ck_assert_int_eq(execcred_parse_config(&x, a, &conf, nullptr), 0);
         execcred_format_request(&b, a, &x, &conf, "PEM", true);
         ck_assert_str_eq(buf_str(&b),
                 "{\"kind\":\"ExecCredential\"," API
@@ -97,23 +97,25 @@ TEST(request_includes_cluster_info)
 #define RESPONSE(status) "{\"kind\":\"ExecCredential\"," API ",\"status\":" status "}"
 
 static const struct {
-        const char *response, *expected; /* `expected` is part of the error message, or NULL on success. */
+        const char *response, *expected; /* `expected` is part of the error message, or nullptr on success. */
         const char *token, *cert;
         int64_t until_s;
 } responses[] = {
-        { RESPONSE("{\"token\":\"t\"}"), NULL, "t", NULL, INT64_MAX },
-        { RESPONSE("{\"token\":\"t\",\"expirationTimestamp\":\"1970-01-01T00:01:40Z\"}"), NULL, "t", NULL,
-                100 },
-        { RESPONSE("{\"token\":\"t\",\"expirationTimestamp\":\"soon\"}"), NULL, "t", NULL, INT64_MAX },
-        { RESPONSE("{\"clientCertificateData\":\"C\",\"clientKeyData\":\"K\"}"), NULL, NULL, "C", INT64_MAX },
-        { RESPONSE("{\"clientCertificateData\":\"C\",\"token\":\"t\"}"), "but not both", NULL, NULL, 0 },
-        { RESPONSE("{}"), "neither a token nor a certificate in the output of x", NULL, NULL, 0 },
-        { RESPONSE("null"), "no status in the output of x", NULL, NULL, 0 },
+        { RESPONSE("{\"token\":\"t\"}"), nullptr, "t", nullptr, INT64_MAX },
+        { RESPONSE("{\"token\":\"t\",\"expirationTimestamp\":\"1970-01-01T00:01:40Z\"}"), nullptr, "t",
+                nullptr, 100 },
+        { RESPONSE("{\"token\":\"t\",\"expirationTimestamp\":\"soon\"}"), nullptr, "t", nullptr, INT64_MAX },
+        { RESPONSE("{\"clientCertificateData\":\"C\",\"clientKeyData\":\"K\"}"), nullptr, nullptr, "C",
+                INT64_MAX },
+        { RESPONSE("{\"clientCertificateData\":\"C\",\"token\":\"t\"}"), "but not both", nullptr, nullptr,
+                0 },
+        { RESPONSE("{}"), "neither a token nor a certificate in the output of x", nullptr, nullptr, 0 },
+        { RESPONSE("null"), "no status in the output of x", nullptr, nullptr, 0 },
         { "{\"kind\":\"ExecCredential\",\"apiVersion\":\"" V1 "beta1\",\"status\":{\"token\":\"t\"}}",
-                "x did not print an ExecCredential of " V1, NULL, NULL, 0 },
-        { "{" API "}", "x did not print an ExecCredential", NULL, NULL, 0 },
-        { "token", "invalid JSON in the output of x", NULL, NULL, 0 },
-        { "", "invalid JSON in the output of x", NULL, NULL, 0 },
+                "x did not print an ExecCredential of " V1, nullptr, nullptr, 0 },
+        { "{" API "}", "x did not print an ExecCredential", nullptr, nullptr, 0 },
+        { "token", "invalid JSON in the output of x", nullptr, nullptr, 0 },
+        { "", "invalid JSON in the output of x", nullptr, nullptr, 0 },
 };
 
 TEST(response_is_applied, .rows = ARRAY_LEN(responses))
@@ -126,7 +128,7 @@ TEST(response_is_applied, .rows = ARRAY_LEN(responses))
         int r;
 
         conf.token = strdup("old");
-        ck_assert_int_eq(execcred_parse_config(&x, a, &conf, NULL), 0);
+        ck_assert_int_eq(execcred_parse_config(&x, a, &conf, nullptr), 0);
         r = execcred_apply_response(
                 &conf, &until, &x, responses[_i].response, strlen(responses[_i].response), &e);
         ck_assert_int_eq(r, responses[_i].expected ? -EINVAL : 0);

@@ -223,7 +223,7 @@ static void open_other_watch(struct model *m, bool *answered)
                 .ctx = answered };
 
         m->watch_fault = SILENT;
-        ck_assert_int_eq(kube_send(m->k, NULL, &call), 0);
+        ck_assert_int_eq(kube_send(m->k, nullptr, &call), 0);
         fake_run_for(&m->loop, 100);
         m->watch_fault = NO_FAULT;
         buf_reset(&m->targets); /* Otherwise is_watching() takes this watch for the informer's. */
@@ -356,7 +356,7 @@ TEST(any_response_ends_outage_backoff)
         /* Let the last failure be processed. The next retry is more than a second away. */
         fake_run_for(&m.loop, 100);
         ck_assert_uint_eq(m.script_at, 6);
-        ck_assert_int_eq(kube_send(m.k, NULL, &call), 0);
+        ck_assert_int_eq(kube_send(m.k, nullptr, &call), 0);
         ck_assert(fake_run_until(&m.loop, is_set, &answered));
         fake_run_for(&m.loop, 300);
         ck_assert_uint_gt(count_in_targets(&m, "limit="), 6);
@@ -572,7 +572,7 @@ TEST(bad_object_keeps_previous_version, .rows = 2)
         change_object(&m, 5, false);
         change_object(&m, 6, true);
         /* The cache is expected to keep the previous version. */
-        m.current_rv[4] = (unsigned)strtoul(m.reported_rv[4], NULL, 10);
+        m.current_rv[4] = (unsigned)strtoul(m.reported_rv[4], nullptr, 10);
         wait_for(&m, is_watching_again);
         ck_assert_ptr_nonnull(informer_get(m.inf, "ns", "n4"));
         ck_assert_uint_eq(m.n_bad, 1); /* Each bad version is reported only once. */
@@ -607,7 +607,7 @@ TEST(unnamed_bad_object_prevents_deletes)
         ck_assert_ptr_nonnull(informer_get(m.inf, "ns", "n4"));
         /* The deletion of n6 is delayed, which is the price for never wrongly deleting n4. */
         ck_assert_ptr_nonnull(informer_get(m.inf, "ns", "n6"));
-        m.broken_name = NULL;
+        m.broken_name = nullptr;
         m.oldest_rv = m.rv + 1;
         end_watches(&m, true);
         change_object(&m, 7, false);

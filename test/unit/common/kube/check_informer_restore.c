@@ -29,9 +29,9 @@ static struct informer *open_informer(struct model *m)
         struct informer_conf conf = informer_conf(m);
         struct informer *inf;
 
-        conf.on_change = NULL;
-        conf.on_synced = NULL;
-        conf.on_state = NULL;
+        conf.on_change = nullptr;
+        conf.on_synced = nullptr;
+        conf.on_state = nullptr;
         conf.on_restore = on_restore;
         ck_assert_int_eq(informer_new(&inf, m->k, &conf), 0);
         return inf;

@@ -44,7 +44,7 @@ TEST(response_maps_to_code_and_message, .rows = ARRAY_LEN(responses))
         struct client_fixture w = { .status = 0 };
         struct kube_response res;
 
-        client_fixture_open(&w, handler_reply, NULL);
+        client_fixture_open(&w, handler_reply, nullptr);
         w.status = responses[_i].status;
         w.headers = responses[_i].headers;
         w.body = responses[_i].body;
@@ -68,7 +68,7 @@ TEST(loopback_server_ignores_proxy)
         struct client_fixture w = { .status = 0 };
 
         ck_assert_int_eq(setenv("http_proxy", "http://127.0.0.1:1", 1), 0);
-        client_fixture_open(&w, handler_reply, NULL);
+        client_fixture_open(&w, handler_reply, nullptr);
         get(&w, 0, "/x");
         wait_done(&w, 0);
         ck_assert_int_eq(unsetenv("http_proxy"), 0);
@@ -101,11 +101,11 @@ TEST(encrypted_key_is_rejected)
         unsigned n_closed = 0;
         char url[64];
 
-        client_fixture_open(&w, handler_reply, NULL);
+        client_fixture_open(&w, handler_reply, nullptr);
         (void)snprintf(url, sizeof(url), "https%s", strchr(fake_http_url(w.f), ':'));
         conf.server = url;
         plain = w.k;
-        ck_assert_int_eq(kube_new(&w.k, &w.loop, &conf, NULL, NULL, NULL), 0);
+        ck_assert_int_eq(kube_new(&w.k, &w.loop, &conf, nullptr, nullptr, nullptr), 0);
         get(&w, 0, "/x");
         wait_done(&w, 0);
         ck_assert_int_eq(w.results[0].code, -EPROTO);
@@ -119,11 +119,11 @@ TEST(encrypted_key_is_rejected)
 static const struct {
         const char *method, *type, *body, *want_type;
 } requests[] = {
-        { "GET", NULL, NULL, NULL },
-        { "DELETE", NULL, NULL, NULL },
-        { "DELETE", NULL, "{\"propagationPolicy\":\"Background\"}", "application/json" },
-        { "POST", NULL, "{\"a\":1}", "application/json" },
-        { "PUT", NULL, "", "application/json" },
+        { "GET", nullptr, nullptr, nullptr },
+        { "DELETE", nullptr, nullptr, nullptr },
+        { "DELETE", nullptr, "{\"propagationPolicy\":\"Background\"}", "application/json" },
+        { "POST", nullptr, "{\"a\":1}", "application/json" },
+        { "PUT", nullptr, "", "application/json" },
         { "PATCH", KUBE_MERGE_PATCH, "{\"b\":\"\xc3\xa4\"}", KUBE_MERGE_PATCH },
         { "PATCH", KUBE_STRATEGIC_PATCH, "{}", KUBE_STRATEGIC_PATCH },
 };
@@ -135,7 +135,7 @@ TEST(request_is_sent_as_specified, .rows = ARRAY_LEN(requests))
         struct client_fixture w = { .status = 0 };
         char line[128];
 
-        client_fixture_open_conf(&w, handler_reply, NULL, &conf);
+        client_fixture_open_conf(&w, handler_reply, nullptr, &conf);
         ck_assert_int_eq(send_call(&w, 0,
                                  (struct kube_call){ .method = requests[_i].method,
                                          .path = "/api/v1/namespaces/a/services?x=%2F..",
@@ -158,7 +158,8 @@ TEST(request_is_sent_as_specified, .rows = ARRAY_LEN(requests))
         ck_assert_ptr_null(strstr(buf_str(&w.last_headers), "Expect"));
         (void)snprintf(line, sizeof(line), "\r\nContent-Type: %s\r\n",
                 requests[_i].want_type ? requests[_i].want_type : "");
-        ck_assert_int_eq(strstr(buf_str(&w.last_headers), line) != NULL, requests[_i].want_type != NULL);
+        ck_assert_int_eq(
+                strstr(buf_str(&w.last_headers), line) != nullptr, requests[_i].want_type != nullptr);
         client_fixture_close(&w);
 }
 
@@ -169,7 +170,7 @@ TEST(reused_handle_keeps_no_state)
         struct client_fixture w = { .status = 0 };
         unsigned n = 0;
 
-        client_fixture_open(&w, handler_reply, NULL);
+        client_fixture_open(&w, handler_reply, nullptr);
         for (size_t i = 0; i < 2 * ARRAY_LEN(responses); i++) {
                 size_t a = i < ARRAY_LEN(responses) ? i : 2 * ARRAY_LEN(responses) - 1 - i,
                        b = i % ARRAY_LEN(requests);
@@ -195,8 +196,8 @@ TEST(reused_handle_keeps_no_state)
                                          requests[b].method, strlen(requests[b].method)),
                         0);
                 ck_assert_str_eq(buf_str(&w.last_body), requests[b].body ? requests[b].body : "");
-                ck_assert_int_eq(strstr(buf_str(&w.last_headers), "\r\nContent-Type: ") != NULL,
-                        requests[b].want_type != NULL);
+                ck_assert_int_eq(strstr(buf_str(&w.last_headers), "\r\nContent-Type: ") != nullptr,
+                        requests[b].want_type != nullptr);
         }
         client_fixture_close(&w);
 }
@@ -209,7 +210,7 @@ TEST(large_body_is_sent_completely)
 
         ck_assert_ptr_nonnull(body);
         memset(body, 'x', len);
-        client_fixture_open(&w, handler_reply, NULL);
+        client_fixture_open(&w, handler_reply, nullptr);
         ck_assert_int_eq(
                 send_call(&w, 0,
                         (struct kube_call){ .method = "POST", .path = "/", .body = body, .body_len = len }),
@@ -372,7 +373,7 @@ TEST(connection_refused_is_reported)
 
         ck_assert_int_eq(uv_loop_init(&w.loop), 0);
         w.f = fake_http_new(&w.loop, handler_defer, &w);
-        ck_assert_int_eq(kube_new(&w.k, &w.loop, &conf, NULL, NULL, &e), 0);
+        ck_assert_int_eq(kube_new(&w.k, &w.loop, &conf, nullptr, nullptr, &e), 0);
         get(&w, 0, "/x");
         wait_done(&w, 0);
         ck_assert_int_eq(w.results[0].code, -ECONNREFUSED);
@@ -451,7 +452,7 @@ TEST(stream_with_error_status_delivers_no_data)
 {
         struct client_fixture w = { .status = 0 };
 
-        client_fixture_open(&w, handler_reply, NULL);
+        client_fixture_open(&w, handler_reply, nullptr);
         w.status = 410;
         w.body = "{\"message\":\"too old\"}";
         watch(&w, 0, "/s");
@@ -467,7 +468,7 @@ TEST(on_data_can_end_stream)
 {
         struct client_fixture w = { .status = 0 };
 
-        client_fixture_open(&w, handler_defer, NULL);
+        client_fixture_open(&w, handler_defer, nullptr);
         watch(&w, 0, "/s");
         watch(&w, 1, "/s");
         w.results[0].stop_with = -EINTR;
@@ -507,7 +508,7 @@ TEST(burst_is_read_in_batches, .rows = 2)
         uint64_t started_ms;
         unsigned reads;
 
-        client_fixture_open(&w, handler_defer, NULL);
+        client_fixture_open(&w, handler_defer, nullptr);
         kube_set_read_batching(w.k, _i);
         watch(&w, 0, "/s");
         ck_assert(fake_run_until(&w.loop, has_pending, &w));
@@ -540,7 +541,7 @@ TEST(busy_connection_does_not_starve_others, .rows = 2)
         struct client_fixture w = { .status = 0 };
         unsigned quiet = (unsigned)_i;
 
-        client_fixture_open(&w, handler_defer, NULL);
+        client_fixture_open(&w, handler_defer, nullptr);
         kube_set_read_batching(w.k, true);
         watch(&w, 0, "/s");
         ck_assert(fake_run_until(&w.loop, has_pending, &w));
@@ -572,7 +573,7 @@ TEST(stream_without_response_times_out, .rows = ARRAY_LEN(stall_modes))
         struct client_fixture w = { .status = 0 };
 
         current_failure = stall_modes[_i];
-        client_fixture_open(&w, misbehave, NULL);
+        client_fixture_open(&w, misbehave, nullptr);
         ck_assert_int_eq(send_call(&w, 0,
                                  (struct kube_call){
                                          .method = "GET", .path = "/s", .stream = true, .timeout_ms = 200 }),

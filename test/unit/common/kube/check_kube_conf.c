@@ -21,7 +21,7 @@
 /* ---- base64: test vectors of RFC 4648 section 10, and input found in real files ---- */
 
 static const struct {
-        const char *text, *want; /* A `want` of NULL means that ERR_MALFORMED is expected. */
+        const char *text, *want; /* A `want` of nullptr means that ERR_MALFORMED is expected. */
 } base64[] = {
         { "", "" },
         { "Zg==", "f" },
@@ -32,21 +32,21 @@ static const struct {
         { "Zm9vYmFy", "foobar" },
         { " Zm9v\r\n\tYmFy\n", "foobar" },
         { "+/+/", "\xfb\xff\xbf" },
-        { "Zg", NULL },
-        { "Zg=", NULL },
-        { "Zg===", NULL },
-        { "Z===", NULL },
-        { "====", NULL },
-        { "Zg==Zg==", NULL },
-        { "Z=g=", NULL },
-        { "Zm9*", NULL },
-        { "-_-_", NULL },
-        { "Zm8AYmFy", NULL }, /* Decodes to a string with an embedded NUL. */
+        { "Zg", nullptr },
+        { "Zg=", nullptr },
+        { "Zg===", nullptr },
+        { "Z===", nullptr },
+        { "====", nullptr },
+        { "Zg==Zg==", nullptr },
+        { "Z=g=", nullptr },
+        { "Zm9*", nullptr },
+        { "-_-_", nullptr },
+        { "Zm8AYmFy", nullptr }, /* Decodes to a string with an embedded NUL. */
 };
 
 TEST(base64_is_decoded, .rows = ARRAY_LEN(base64))
 {
-        char *out = NULL;
+        char *out = nullptr;
         int r = base64_decode_text(&out, base64[_i].text);
 
         ck_assert_msg(r == (base64[_i].want ? 0 : ERR_MALFORMED), "%s: %d", base64[_i].text, r);
@@ -109,15 +109,16 @@ static const struct {
                         .tls_server_name = (char[]){ "kube" },
                         .proxy_url = (char[]){ "http://p:1" },
                         .insecure = true } },
-        { "empty", "", -ENOENT, "no current-context", { .server = NULL } },
-        { "a list", "[]", -ENOENT, "no current-context", { .server = NULL } },
-        { "no context", "current-context: z\n", -ENOENT, "context \"z\" does not exist", { .server = NULL } },
-        { "no cluster", CONTEXTS, -ENOENT, "cluster \"c\" does not exist", { .server = NULL } },
-        { "no user", CONTEXTS CLUSTERS, -ENOENT, "user \"u\" does not exist", { .server = NULL } },
+        { "empty", "", -ENOENT, "no current-context", { .server = nullptr } },
+        { "a list", "[]", -ENOENT, "no current-context", { .server = nullptr } },
+        { "no context", "current-context: z\n", -ENOENT, "context \"z\" does not exist",
+                { .server = nullptr } },
+        { "no cluster", CONTEXTS, -ENOENT, "cluster \"c\" does not exist", { .server = nullptr } },
+        { "no user", CONTEXTS CLUSTERS, -ENOENT, "user \"u\" does not exist", { .server = nullptr } },
         { "no server", CONTEXTS "clusters: [{name: c, cluster: {}}]\n" USER(""), -EINVAL, "has no server",
-                { .server = NULL } },
+                { .server = nullptr } },
         { "odd server", CONTEXTS "clusters: [{name: c, cluster: {server: 'ftp://h'}}]\n" USER(""), -EINVAL,
-                "neither https:// nor http://", { .server = NULL } },
+                "neither https:// nor http://", { .server = nullptr } },
         { "a program", CONTEXTS CLUSTERS USER("exec: {command: aws, apiVersion: x}"), 0, "",
                 { .server = (char[]){ "https://10.0.0.1:6443" },
                         .ns = (char[]){ "shop" },
@@ -143,19 +144,19 @@ static const struct {
                         .ns = (char[]){ "shop" },
                         .token = (char[]){ "t" } } },
         { "a line end in a group", CONTEXTS CLUSTERS USER("as: x, as-groups: [\"a\\r\\nHost: y\"]"), -EINVAL,
-                "user \"u\": an impersonation field contains a line break", { .server = NULL } },
+                "user \"u\": an impersonation field contains a line break", { .server = nullptr } },
         { "auth-provider", CONTEXTS CLUSTERS USER("auth-provider: {name: gcp}"), -ENOTSUP,
-                "auth-provider gcp", { .server = NULL } },
+                "auth-provider gcp", { .server = nullptr } },
         { "password", CONTEXTS CLUSTERS USER("username: me, password: x"), -ENOTSUP, "password",
-                { .server = NULL } },
+                { .server = nullptr } },
         { "certificate without key", CONTEXTS CLUSTERS USER("client-certificate: c"), -EINVAL, "but not both",
-                { .server = NULL } },
+                { .server = nullptr } },
         { "key without certificate", CONTEXTS CLUSTERS USER("client-key-data: S0VZ"), -EINVAL, "but not both",
-                { .server = NULL } },
+                { .server = nullptr } },
         { "bad base64", CONTEXTS CLUSTER("certificate-authority-data: '***'") USER(""), -EINVAL,
-                "certificate-authority-data is not base64", { .server = NULL } },
+                "certificate-authority-data is not base64", { .server = nullptr } },
         { "odd types", "current-context: 5\ncontexts: {a: b}\nclusters: x\nusers: [1, null, [], {name: 3}]\n",
-                -ENOENT, "no current-context", { .server = NULL } },
+                -ENOENT, "no current-context", { .server = nullptr } },
 };
 
 static void conf_equal(const struct kube_conf *got, const struct kube_conf *want)
@@ -184,14 +185,14 @@ static int resolve(struct kube_conf *ret, const char *text, struct err *e)
         int r = yaml_parse(&file.tree, text, strlen(text), e);
 
         if (r == 0)
-                r = kubeconfig_resolve(ret, &file, 1, NULL, e);
+                r = kubeconfig_resolve(ret, &file, 1, nullptr, e);
         cJSON_Delete(file.tree);
         return r;
 }
 
 TEST(context_is_resolved, .rows = ARRAY_LEN(configs))
 {
-        struct kube_conf conf = { .server = NULL }, again = { .server = NULL };
+        struct kube_conf conf = { .server = nullptr }, again = { .server = nullptr };
         struct err e = { 0 };
         int r = resolve(&conf, configs[_i].text, &e);
 
@@ -246,26 +247,26 @@ static const char *path_in_dir(const char *name)
 
 TEST(explicit_path_is_read)
 {
-        struct kube_conf conf = { .server = NULL };
+        struct kube_conf conf = { .server = nullptr };
         struct err e = { 0 };
 
         files_write_in(dir, "config", OK);
-        ck_assert_int_eq(kube_conf_load(&conf, path_in_dir("config"), NULL, &e), 0);
+        ck_assert_int_eq(kube_conf_load(&conf, path_in_dir("config"), nullptr, &e), 0);
         ck_assert_str_eq(conf.server, "https://10.0.0.1:6443");
         kube_conf_fini(&conf);
-        ck_assert_int_eq(kube_conf_load(&conf, path_in_dir("missing"), NULL, &e), -ENOENT);
+        ck_assert_int_eq(kube_conf_load(&conf, path_in_dir("missing"), nullptr, &e), -ENOENT);
         ck_assert_ptr_nonnull(strstr(e.text, "missing"));
         ck_assert_int_eq(kube_conf_load(&conf, path_in_dir("config"), "b", &e), -ENOENT);
         /* Context "b" refers to an unknown cluster. */
         ck_assert_ptr_nonnull(strstr(e.text, "does not exist"));
         files_write_in(dir, "config", "a: [");
-        ck_assert_int_eq(kube_conf_load(&conf, path_in_dir("config"), NULL, &e), ERR_MALFORMED);
+        ck_assert_int_eq(kube_conf_load(&conf, path_in_dir("config"), nullptr, &e), ERR_MALFORMED);
         ck_assert_ptr_nonnull(strstr(e.text, "config"));
 }
 
 TEST(kubeconfig_env_files_are_merged)
 {
-        struct kube_conf conf = { .server = NULL };
+        struct kube_conf conf = { .server = nullptr };
         struct err e = { 0 };
         char list[512];
 
@@ -274,36 +275,36 @@ TEST(kubeconfig_env_files_are_merged)
         files_write_in(dir, "two", OK);
         (void)snprintf(list, sizeof(list), "%s/none::%s/one:%s/two", dir, dir, dir);
         ck_assert_int_eq(setenv("KUBECONFIG", list, 1), 0);
-        ck_assert_int_eq(kube_conf_load(&conf, NULL, NULL, &e), 0);
+        ck_assert_int_eq(kube_conf_load(&conf, nullptr, nullptr, &e), 0);
         ck_assert_str_eq(conf.server, "https://first"); /* The first file that defines a name wins. */
         ck_assert_str_eq(conf.token, "t");
         kube_conf_fini(&conf);
         ck_assert_int_eq(setenv("KUBECONFIG", path_in_dir("none"), 1), 0);
-        ck_assert_int_eq(kube_conf_load(&conf, "", NULL, &e), -ENOENT);
+        ck_assert_int_eq(kube_conf_load(&conf, "", nullptr, &e), -ENOENT);
         ck_assert_ptr_nonnull(strstr(e.text, "none"));
 }
 
 TEST(home_kubeconfig_is_last_fallback)
 {
-        struct kube_conf conf = { .server = NULL };
+        struct kube_conf conf = { .server = nullptr };
         struct err e = { 0 };
 
-        ck_assert_int_eq(kube_conf_load(&conf, NULL, NULL, &e), -ENOENT);
+        ck_assert_int_eq(kube_conf_load(&conf, nullptr, nullptr, &e), -ENOENT);
         ck_assert_ptr_nonnull(strstr(e.text, "no Kubernetes API server is configured"));
         ck_assert_int_eq(mkdir(path_in_dir(".kube"), 0700), 0);
         files_write_in(dir, ".kube/config", OK);
-        ck_assert_int_eq(kube_conf_load(&conf, NULL, NULL, &e), 0);
+        ck_assert_int_eq(kube_conf_load(&conf, nullptr, nullptr, &e), 0);
         ck_assert_str_eq(conf.token, "t");
         kube_conf_fini(&conf);
         /* The specific error must not be replaced by the generic message. */
         files_write_in(dir, ".kube/config", CONTEXTS CLUSTERS USER("auth-provider: {name: gcp}"));
-        ck_assert_int_eq(kube_conf_load(&conf, NULL, NULL, &e), -ENOTSUP);
+        ck_assert_int_eq(kube_conf_load(&conf, nullptr, nullptr, &e), -ENOTSUP);
         ck_assert_ptr_nonnull(strstr(e.text, "auth-provider gcp"));
 }
 
 TEST(kubeconfig_env_has_a_file_limit)
 {
-        CLEANUP(kube_conf_fini) struct kube_conf conf = { .server = NULL };
+        CLEANUP(kube_conf_fini) struct kube_conf conf = { .server = nullptr };
         CLEANUP(buf_fini) struct buf list = BUF_INIT;
         struct err e = { 0 };
 
@@ -313,11 +314,11 @@ TEST(kubeconfig_env_has_a_file_limit)
                 buf_addf(&list, "%s:%s:", path_in_dir("one"), path_in_dir("missing"));
         buf_adds(&list, path_in_dir("two"));
         ck_assert_int_eq(setenv("KUBECONFIG", buf_str(&list), 1), 0);
-        ck_assert_int_eq(kube_conf_load(&conf, NULL, NULL, &e), 0);
+        ck_assert_int_eq(kube_conf_load(&conf, nullptr, nullptr, &e), 0);
         ck_assert_str_eq(conf.token, "t");
         buf_addf(&list, ":%s", path_in_dir("one"));
         ck_assert_int_eq(setenv("KUBECONFIG", buf_str(&list), 1), 0);
-        ck_assert_int_eq(kube_conf_load(&conf, NULL, NULL, &e), ERR_TOO_BIG);
+        ck_assert_int_eq(kube_conf_load(&conf, nullptr, nullptr, &e), ERR_TOO_BIG);
         ck_assert_ptr_nonnull(strstr(e.text, "more than 1000 files"));
 }
 
@@ -325,24 +326,25 @@ TEST(kubeconfig_env_has_a_file_limit)
 #define NO_NAMESPACE "current-context: a\ncontexts: [{name: a, context: {cluster: c}}]\n" CLUSTER("")
 
 static const struct {
-        const char *home_config, *env_file, *context, *pod_ns; /* Each may be NULL. */
-        const char *server, *ns; /* `server` is NULL if loading must fail. */
+        const char *home_config, *env_file, *context, *pod_ns; /* Each may be nullptr. */
+        const char *server, *ns; /* `server` is nullptr if loading must fail. */
 } in_pod[] = {
-        { NULL, NULL, NULL, NULL, POD_SERVER, "tools" },
-        { NULL, NULL, NULL, "env", POD_SERVER, "env" },
-        { NULL, NULL, "a", NULL, NULL, NULL },
-        { CLUSTERS, NULL, NULL, NULL, POD_SERVER, "tools" },
-        { OK, NULL, NULL, "env", "https://10.0.0.1:6443", "shop" },
-        { OK, NULL, "b", NULL, NULL, NULL },
-        { OK, "missing", NULL, NULL, POD_SERVER, "tools" },
-        { NO_NAMESPACE, NULL, NULL, NULL, "https://h", "tools" },
-        { NO_NAMESPACE, NULL, "a", "env", "https://h", "env" },
-        { CONTEXTS, NULL, NULL, NULL, NULL, NULL }, /* A broken kubeconfig must not select another cluster. */
+        { nullptr, nullptr, nullptr, nullptr, POD_SERVER, "tools" },
+        { nullptr, nullptr, nullptr, "env", POD_SERVER, "env" },
+        { nullptr, nullptr, "a", nullptr, nullptr, nullptr },
+        { CLUSTERS, nullptr, nullptr, nullptr, POD_SERVER, "tools" },
+        { OK, nullptr, nullptr, "env", "https://10.0.0.1:6443", "shop" },
+        { OK, nullptr, "b", nullptr, nullptr, nullptr },
+        { OK, "missing", nullptr, nullptr, POD_SERVER, "tools" },
+        { NO_NAMESPACE, nullptr, nullptr, nullptr, "https://h", "tools" },
+        { NO_NAMESPACE, nullptr, "a", "env", "https://h", "env" },
+        /* A broken kubeconfig must not select another cluster. */
+        { CONTEXTS, nullptr, nullptr, nullptr, nullptr, nullptr },
 };
 
 TEST(kubectl_order_applies_in_a_pod, .rows = ARRAY_LEN(in_pod))
 {
-        CLEANUP(kube_conf_fini) struct kube_conf conf = { .server = NULL };
+        CLEANUP(kube_conf_fini) struct kube_conf conf = { .server = nullptr };
         struct err e = { 0 };
 
         files_write_in(dir, "token", "secret");
@@ -355,7 +357,7 @@ TEST(kubectl_order_applies_in_a_pod, .rows = ARRAY_LEN(in_pod))
         ck_assert_int_eq(setenv("POD_NAMESPACE", in_pod[_i].pod_ns ? in_pod[_i].pod_ns : "", 1), 0);
         ck_assert_int_eq(setenv("KUBERNETES_SERVICE_HOST", "10.96.0.1", 1), 0);
         ck_assert_int_eq(setenv("KUBERNETES_SERVICE_PORT", "443", 1), 0);
-        ck_assert_int_eq(kube_conf_load_as_kubectl(&conf, NULL, in_pod[_i].context, dir, &e),
+        ck_assert_int_eq(kube_conf_load_as_kubectl(&conf, nullptr, in_pod[_i].context, dir, &e),
                 in_pod[_i].server ? 0 : -ENOENT);
         ck_assert_pstr_eq(conf.server, in_pod[_i].server);
         ck_assert_pstr_eq(conf.ns, in_pod[_i].ns);
@@ -363,7 +365,7 @@ TEST(kubectl_order_applies_in_a_pod, .rows = ARRAY_LEN(in_pod))
 
 TEST(in_cluster_config_is_loaded)
 {
-        struct kube_conf conf = { .server = NULL };
+        struct kube_conf conf = { .server = nullptr };
         struct err e = { 0 };
 
         ck_assert_int_eq(kube_conf_in_cluster(&conf, dir, "10.96.0.1", "443", &e), -ENOENT);
@@ -393,7 +395,7 @@ TEST(in_cluster_config_is_loaded)
 
 TEST(file_read_accepts_only_bounded_text)
 {
-        CLEANUP(freep) char *text = NULL;
+        CLEANUP(freep) char *text = nullptr;
         struct file_stamp one, two;
         struct err e = { 0 };
         FILE *f;
@@ -432,9 +434,9 @@ static const struct {
         const char *group, *version, *ns, *resource, *name, *sub, *want;
 } paths[] = {
         { "", "v1", "", "services", "", "", "/api/v1/services" },
-        { NULL, "v1", NULL, "nodes", "n1", NULL, "/api/v1/nodes/n1" },
+        { nullptr, "v1", nullptr, "nodes", "n1", nullptr, "/api/v1/nodes/n1" },
         { "", "v1", "shop", "services", "web", "status", "/api/v1/namespaces/shop/services/web/status" },
-        { "metallb.io", "v1beta1", "metallb-system", "ipaddresspools", NULL, NULL,
+        { "metallb.io", "v1beta1", "metallb-system", "ipaddresspools", nullptr, nullptr,
                 "/apis/metallb.io/v1beta1/namespaces/metallb-system/ipaddresspools" },
         { "", "v1", "a/../b", "services", "x?y=%z", "",
                 "/api/v1/namespaces/a%2F..%2Fb/services/x%3Fy%3D%25z" },

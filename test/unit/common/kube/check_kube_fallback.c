@@ -32,7 +32,7 @@ static void fallback_fixture_open(struct fallback_fixture *s, fake_handler handl
         s->w.f = fake_http_new(&s->w.loop, handler, &s->w);
         ck_assert_int_eq(
                 kube_new(&s->w.k, &s->w.loop, &(struct kube_conf){ .server = url, .is_service = is_service },
-                        &(struct kube_limits){ .silence_ms = 1000 }, NULL, NULL),
+                        &(struct kube_limits){ .silence_ms = 1000 }, nullptr, nullptr),
                 0);
 }
 
@@ -51,7 +51,7 @@ static void set_fallbacks(struct fallback_fixture *s, const char *hosts)
         for (; hosts[n]; n++)
                 ips[n] = (struct ip){ IP_V4, { 127, 0, 0, (uint8_t)(hosts[n] - '0') } };
         kube_set_fallback_servers(
-                s->w.k, ips, n, (uint16_t)strtoul(strrchr(fake_http_url(s->w.f), ':') + 1, NULL, 10));
+                s->w.k, ips, n, (uint16_t)strtoul(strrchr(fake_http_url(s->w.f), ':') + 1, nullptr, 10));
 }
 
 static bool service_has_connection(void *ctx)
@@ -170,8 +170,8 @@ static const struct {
 TEST(api_server_endpointslice_is_decoded, .rows = ARRAY_LEN(servers))
 {
         CLEANUP(buf_fini) struct buf json = BUF_INIT, got = BUF_INIT;
-        CLEANUP(object_freep) struct object *o = NULL;
-        CLEANUP(json_deletep) cJSON *tree = NULL;
+        CLEANUP(object_freep) struct object *o = nullptr;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
         const struct endpointslice_api_servers *s;
         char text[IP_TEXT_MAX];
 

@@ -195,7 +195,7 @@ static void open_with_token_file(struct client_fixture *w, char *path)
         (void)close(fd);
         files_replace(path, "one\n");
         (void)snprintf(w->want_token, sizeof(w->want_token), "one");
-        client_fixture_open_conf(w, check_token, NULL, &conf);
+        client_fixture_open_conf(w, check_token, nullptr, &conf);
         get(w, 0, "/x");
         wait_done(w, 0);
         ck_assert_int_eq(w->results[0].status, 200);
@@ -268,7 +268,7 @@ TEST(unauthorized_is_retried_only_once)
         ck_assert_int_ge(fd, 0);
         (void)close(fd);
         changing_file = path;
-        client_fixture_open_conf(&w, handler_rotate_and_reject, NULL, &conf);
+        client_fixture_open_conf(&w, handler_rotate_and_reject, nullptr, &conf);
         get(&w, 0, "/x");
         wait_done(&w, 0);
         ck_assert_int_eq(w.results[0].status, 401);
@@ -287,7 +287,7 @@ TEST(rotated_token_is_loaded_without_401)
         ck_assert_int_ge(fd, 0);
         (void)close(fd);
         files_replace(path, "one\n");
-        client_fixture_open_conf(&w, handler_reply, NULL, &conf);
+        client_fixture_open_conf(&w, handler_reply, nullptr, &conf);
         get(&w, 1, "/x");
         wait_done(&w, 1);
         ck_assert_ptr_nonnull(strstr(buf_str(&w.last_headers), "\r\nAuthorization: Bearer one\r\n"));
@@ -314,7 +314,7 @@ TEST(cancel_at_any_time)
         for (unsigned iterations = 0; iterations < 40; iterations++) {
                 struct client_fixture w = { .status = 0 };
 
-                client_fixture_open(&w, handler_reply, NULL);
+                client_fixture_open(&w, handler_reply, nullptr);
                 w.body = "{}";
                 get(&w, 0, "/x");
                 watch(&w, 1, "/s");
@@ -386,11 +386,11 @@ TEST(close_from_a_callback)
         };
 
         fixture_to_close = &w;
-        client_fixture_open(&w, handler_defer_some, NULL);
+        client_fixture_open(&w, handler_defer_some, nullptr);
         get(&w, 1, "/held");
         while (w.n_pending == 0)
                 (void)uv_run(&w.loop, UV_RUN_ONCE);
-        ck_assert_int_eq(kube_send(w.k, NULL, &call), 0);
+        ck_assert_int_eq(kube_send(w.k, nullptr, &call), 0);
         get(&w, 2, "/x");
         wait_done(&w, 0);
         client_fixture_close(&w);
@@ -402,12 +402,12 @@ TEST(invalid_tls_server_name_is_reported)
 {
         const struct kube_conf conf = { .server = (char[]){ "https://127.0.0.1:1" },
                 .tls_server_name = (char[]){ "not a host" } };
-        struct kube *k = NULL;
+        struct kube *k = nullptr;
         struct err e = { 0 };
         uv_loop_t loop;
 
         ck_assert_int_eq(uv_loop_init(&loop), 0);
-        ck_assert_int_eq(kube_new(&k, &loop, &conf, NULL, NULL, &e), -EINVAL);
+        ck_assert_int_eq(kube_new(&k, &loop, &conf, nullptr, nullptr, &e), -EINVAL);
         ck_assert_ptr_null(k);
         ck_assert_ptr_nonnull(strstr(e.text, "tls-server-name"));
         fake_finish_loop(&loop);

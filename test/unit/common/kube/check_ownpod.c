@@ -35,8 +35,8 @@ static void on_uid(void *ctx, const char *uid)
 {
         struct fixture *w = ctx;
 
-        w->n_uids += uid != NULL;
-        w->n_null_uids += uid == NULL;
+        w->n_uids += uid != nullptr;
+        w->n_null_uids += uid == nullptr;
 }
 
 static int ignore_data(void *ctx UNUSED, const char *bytes UNUSED, size_t len UNUSED)
@@ -59,7 +59,7 @@ static void on_closed(void *ctx)
 }
 
 /* The read is denied for a few seconds, as by a newly started API server (case 0), or permanently (case 1).
- * In both cases, on_uid(NULL) lets the caller continue immediately. */
+ * In both cases, on_uid(nullptr) lets the caller continue immediately. */
 TEST(only_missing_permission_is_logged, .rows = 2)
 {
         struct fixture w = { .denials_left = _i == 0 ? 3 : 100000 };
@@ -79,8 +79,8 @@ TEST(only_missing_permission_is_logged, .rows = 2)
         w.api = fake_cluster_new(&w.loop);
         fake_cluster_set_fault(w.api, inject_fault, &w);
         fake_cluster_put(w.api, "pods", "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"speaker-a\"}}");
-        w.k = connect_kube(&w.loop, fake_cluster_url(w.api), NULL, NULL);
-        ck_assert_int_eq(kube_send(w.k, NULL, &granted), 0);
+        w.k = connect_kube(&w.loop, fake_cluster_url(w.api), nullptr, nullptr);
+        ck_assert_int_eq(kube_send(w.k, nullptr, &granted), 0);
         conf.kube = w.k;
         pod = ownpod_new(&conf);
         fake_run_for(&w.loop, 500);

@@ -27,7 +27,7 @@ static void put(struct store *s, const char *ns, const char *name, const char *r
 {
         struct object *old = store_put(s, make(ns, name, rv));
 
-        *ret_replaced = old != NULL;
+        *ret_replaced = old != nullptr;
         (void)object_free(old);
 }
 
@@ -63,7 +63,7 @@ TEST(new_version_needs_no_sorting)
 
 TEST(finds_by_namespace_and_name)
 {
-        CLEANUP(store_freep) struct store *s = NULL;
+        CLEANUP(store_freep) struct store *s = nullptr;
         struct object *taken;
         bool replaced;
 
@@ -94,7 +94,7 @@ static int count_until(void *ctx, const struct object *o UNUSED)
 
 TEST(each_stops_on_nonzero_result)
 {
-        CLEANUP(store_freep) struct store *s = NULL;
+        CLEANUP(store_freep) struct store *s = nullptr;
         bool replaced;
         int left = 100;
 
@@ -116,7 +116,7 @@ TEST(each_stops_on_nonzero_result)
 TEST(sweep_removes_unseen_objects)
 {
         for (unsigned mask = 0; mask < 4096; mask++) {
-                CLEANUP(store_freep) struct store *s = NULL;
+                CLEANUP(store_freep) struct store *s = nullptr;
                 unsigned missing = 0, swept = 0;
                 struct object *o;
                 bool replaced;
@@ -149,7 +149,7 @@ TEST(sweep_removes_unseen_objects)
 
 TEST(handles_many_objects)
 {
-        CLEANUP(store_freep) struct store *s = NULL;
+        CLEANUP(store_freep) struct store *s = nullptr;
         char name[32];
         bool replaced;
 

@@ -63,71 +63,76 @@ static const struct {
                 "{\"a\" : 1 }|{}|", META, 0, 0 },
         { "brackets and quotes in strings", STREAM_LIST, 100,
                 "{\"x\":\"}\\\"]{\",\"items\":[{\"a\":\"]}\\\\\"},{\"b\":\"\\\"}\"}]}",
-                "{\"a\":\"]}\\\\\"}|{\"b\":\"\\\"}\"}|", NULL, 0, 0 },
+                "{\"a\":\"]}\\\\\"}|{\"b\":\"\\\"}\"}|", nullptr, 0, 0 },
         { "items inside others are no items", STREAM_LIST, 100,
                 "{\"a\":{\"items\":[{\"x\":1}]},\"b\":[{\"items\":[{}]}],\"c\":\"items\",\"items\":[{\"y\":2}]}",
-                "{\"y\":2}|", NULL, 0, 0 },
+                "{\"y\":2}|", nullptr, 0, 0 },
         { "scalars of all kinds", STREAM_LIST, 100,
-                "{\"a\":1,\"b\":true ,\"c\":null,\"d\":-1e5,\"e\":\"\",\"f\":[]}", "", NULL, 0, 0 },
-        { "scalar before the end", STREAM_LIST, 100, "{\"items\":[],\"a\":12}", "", NULL, 0, 0 },
-        { "escaped names are other names", STREAM_LIST, 100, "{\"it\\u0065ms\":[{}],\"a\\\"\":{}}", "", NULL,
+                "{\"a\":1,\"b\":true ,\"c\":null,\"d\":-1e5,\"e\":\"\",\"f\":[]}", "", nullptr, 0, 0 },
+        { "scalar before the end", STREAM_LIST, 100, "{\"items\":[],\"a\":12}", "", nullptr, 0, 0 },
+        { "escaped names are other names", STREAM_LIST, 100, "{\"it\\u0065ms\":[{}],\"a\\\"\":{}}", "",
+                nullptr, 0, 0 },
+        { "long names", STREAM_LIST, 100, "{\"itemsitemsitemsitemsitems\":[{}],\"item\":[{}]}", "", nullptr,
                 0, 0 },
-        { "long names", STREAM_LIST, 100, "{\"itemsitemsitemsitemsitems\":[{}],\"item\":[{}]}", "", NULL, 0,
+        { "metadata of another type", STREAM_LIST, 100, "{\"metadata\":\"x\",\"items\":[]}", "", nullptr, 0,
                 0 },
-        { "metadata of another type", STREAM_LIST, 100, "{\"metadata\":\"x\",\"items\":[]}", "", NULL, 0, 0 },
         { "metadata twice", STREAM_LIST, 100, "{\"metadata\":{\"a\":1},\"metadata\":" META "}", "", META, 0,
                 0 },
         { "items twice", STREAM_LIST, 100, "{\"items\":[{\"a\":1}],\"items\":[{\"b\":1}]}",
-                "{\"a\":1}|{\"b\":1}|", NULL, 0, 0 },
+                "{\"a\":1}|{\"b\":1}|", nullptr, 0, 0 },
         { "managed fields are left out", STREAM_LIST, 100,
                 "{\"items\":[{\"managedFields\":[{\"f\":\"]}\\\"\",\"g\":[[]]},2],\"a\":[1]},{\"b\":[]}]}",
-                "{\"managedFields\":[],\"a\":[1]}|{\"b\":[]}|", NULL, 0, 0 },
+                "{\"managedFields\":[],\"a\":[1]}|{\"b\":[]}|", nullptr, 0, 0 },
         { "managed fields of an event, without any, and as text", STREAM_WATCH, 100,
                 "{\"o\":{\"managedFields\":[]}}{\"managedFields\":7}{\"a\":\"\\\"managedFields\\\":[1]\"}"
                 "{\"o\":{\"managedFields\":[{}]}}",
                 "{\"o\":{\"managedFields\":[]}}|{\"managedFields\":7}|{\"a\":\"\\\"managedFields\\\":[1]\"}|"
                 "{\"o\":{\"managedFields\":[]}}|",
-                NULL, 0, 0 },
-        { "object at the limit", STREAM_LIST, 7, "{\"items\":[{\"a\":1},{}]}", "{\"a\":1}|{}|", NULL, 0, 0 },
-        { "object over the limit", STREAM_LIST, 6, "{\"items\":[{\"a\":1},{}]}", "{\"a\":1~|{}|", NULL, 0,
+                nullptr, 0, 0 },
+        { "object at the limit", STREAM_LIST, 7, "{\"items\":[{\"a\":1},{}]}", "{\"a\":1}|{}|", nullptr, 0,
                 0 },
-        { "cut inside the items", STREAM_LIST, 100, "{\"items\":[{\"a\":1},{\"b\"", "{\"a\":1}|", NULL, 0,
+        { "object over the limit", STREAM_LIST, 6, "{\"items\":[{\"a\":1},{}]}", "{\"a\":1~|{}|", nullptr, 0,
+                0 },
+        { "cut inside the items", STREAM_LIST, 100, "{\"items\":[{\"a\":1},{\"b\"", "{\"a\":1}|", nullptr, 0,
                 ERR_MALFORMED },
-        { "cut behind the items", STREAM_LIST, 100, "{\"items\":[{\"a\":1}]", "{\"a\":1}|", NULL, 0,
+        { "cut behind the items", STREAM_LIST, 100, "{\"items\":[{\"a\":1}]", "{\"a\":1}|", nullptr, 0,
                 ERR_MALFORMED },
-        { "nothing", STREAM_LIST, 100, "", "", NULL, 0, ERR_MALFORMED },
-        { "a list that is an array", STREAM_LIST, 100, "[]", "", NULL, ERR_MALFORMED, ERR_MALFORMED },
-        { "an HTML page", STREAM_LIST, 100, "<html>", "", NULL, ERR_MALFORMED, ERR_MALFORMED },
-        { "item that is no object", STREAM_LIST, 100, "{\"items\":[{},1]}", "{}|", NULL, ERR_MALFORMED,
+        { "nothing", STREAM_LIST, 100, "", "", nullptr, 0, ERR_MALFORMED },
+        { "a list that is an array", STREAM_LIST, 100, "[]", "", nullptr, ERR_MALFORMED, ERR_MALFORMED },
+        { "an HTML page", STREAM_LIST, 100, "<html>", "", nullptr, ERR_MALFORMED, ERR_MALFORMED },
+        { "item that is no object", STREAM_LIST, 100, "{\"items\":[{},1]}", "{}|", nullptr, ERR_MALFORMED,
                 ERR_MALFORMED },
-        { "comma before the bracket", STREAM_LIST, 100, "{\"items\":[{},]}", "{}|", NULL, ERR_MALFORMED,
+        { "comma before the bracket", STREAM_LIST, 100, "{\"items\":[{},]}", "{}|", nullptr, ERR_MALFORMED,
                 ERR_MALFORMED },
-        { "comma before the brace", STREAM_LIST, 100, "{\"a\":1,}", "", NULL, ERR_MALFORMED, ERR_MALFORMED },
-        { "no colon", STREAM_LIST, 100, "{\"a\" 1}", "", NULL, ERR_MALFORMED, ERR_MALFORMED },
-        { "no value", STREAM_LIST, 100, "{\"a\":}", "", NULL, ERR_MALFORMED, ERR_MALFORMED },
-        { "no comma", STREAM_LIST, 100, "{\"a\":1 \"b\":2}", "", NULL, ERR_MALFORMED, ERR_MALFORMED },
-        { "text behind the list", STREAM_LIST, 100, "{} x", "", NULL, ERR_MALFORMED, ERR_MALFORMED },
-        { "a name that is no string", STREAM_LIST, 100, "{a:1}", "", NULL, ERR_MALFORMED, ERR_MALFORMED },
+        { "comma before the brace", STREAM_LIST, 100, "{\"a\":1,}", "", nullptr, ERR_MALFORMED,
+                ERR_MALFORMED },
+        { "no colon", STREAM_LIST, 100, "{\"a\" 1}", "", nullptr, ERR_MALFORMED, ERR_MALFORMED },
+        { "no value", STREAM_LIST, 100, "{\"a\":}", "", nullptr, ERR_MALFORMED, ERR_MALFORMED },
+        { "no comma", STREAM_LIST, 100, "{\"a\":1 \"b\":2}", "", nullptr, ERR_MALFORMED, ERR_MALFORMED },
+        { "text behind the list", STREAM_LIST, 100, "{} x", "", nullptr, ERR_MALFORMED, ERR_MALFORMED },
+        { "a name that is no string", STREAM_LIST, 100, "{a:1}", "", nullptr, ERR_MALFORMED, ERR_MALFORMED },
         { "events", STREAM_WATCH, 100, "{\"type\":\"A\"}\n{\"type\":\"}\"}\n",
-                "{\"type\":\"A\"}|{\"type\":\"}\"}|", NULL, 0, 0 },
-        { "events without newlines", STREAM_WATCH, 100, "{}{\"a\":[]}  {}", "{}|{\"a\":[]}|{}|", NULL, 0, 0 },
-        { "no event yet", STREAM_WATCH, 100, "\n", "", NULL, 0, 0 },
-        { "half an event", STREAM_WATCH, 100, "{}\n{\"a\":", "{}|", NULL, 0, ERR_MALFORMED },
-        { "too big an event", STREAM_WATCH, 4, "{\"a\":\"long\"}{}{\"abc\":1}", "{\"a\"~|{}|{\"ab~|", NULL, 0,
+                "{\"type\":\"A\"}|{\"type\":\"}\"}|", nullptr, 0, 0 },
+        { "events without newlines", STREAM_WATCH, 100, "{}{\"a\":[]}  {}", "{}|{\"a\":[]}|{}|", nullptr, 0,
                 0 },
-        { "event that is no object", STREAM_WATCH, 100, "{}[]", "{}|", NULL, ERR_MALFORMED, ERR_MALFORMED },
-        { "event of text", STREAM_WATCH, 100, "upstream reset", "", NULL, ERR_MALFORMED, ERR_MALFORMED },
+        { "no event yet", STREAM_WATCH, 100, "\n", "", nullptr, 0, 0 },
+        { "half an event", STREAM_WATCH, 100, "{}\n{\"a\":", "{}|", nullptr, 0, ERR_MALFORMED },
+        { "too big an event", STREAM_WATCH, 4, "{\"a\":\"long\"}{}{\"abc\":1}", "{\"a\"~|{}|{\"ab~|", nullptr,
+                0, 0 },
+        { "event that is no object", STREAM_WATCH, 100, "{}[]", "{}|", nullptr, ERR_MALFORMED,
+                ERR_MALFORMED },
+        { "event of text", STREAM_WATCH, 100, "upstream reset", "", nullptr, ERR_MALFORMED, ERR_MALFORMED },
         { "deep nesting", STREAM_WATCH, 400,
                 "{\"a\":[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[]]]]]]]]]]]]]]]]]]]]]]]"
                 "]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]}{}",
                 "{\"a\":[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[]]]]]]]]]]]]]]]]]]]]]]]"
                 "]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]}|{}|",
-                NULL, 0, 0 },
+                nullptr, 0, 0 },
 };
 
 static void check_case(int i, size_t chunk)
 {
-        CLEANUP(stream_freep) struct stream *s = NULL;
+        CLEANUP(stream_freep) struct stream *s = nullptr;
         struct collected seen = { .n = 0 };
         size_t len = 0;
         const char *metadata;
@@ -162,7 +167,7 @@ TEST(result_is_independent_of_split_point, .rows = ARRAY_LEN(cases))
         size_t len = strlen(cases[_i].text);
 
         for (size_t cut = 0; cut <= len; cut++) {
-                CLEANUP(stream_freep) struct stream *s = NULL;
+                CLEANUP(stream_freep) struct stream *s = nullptr;
                 struct collected seen = { .n = 0 };
                 int r;
 
@@ -188,7 +193,7 @@ TEST(truncated_list_is_never_complete, .rows = ARRAY_LEN(cases))
         while (len > 0 && cases[_i].text[len - 1] != '}')
                 len--;
         for (size_t cut = 0; cut < len; cut++) {
-                CLEANUP(stream_freep) struct stream *s = NULL;
+                CLEANUP(stream_freep) struct stream *s = nullptr;
                 struct collected seen = { .n = 0 };
 
                 s = stream_new(STREAM_LIST, cases[_i].max, on_object, &seen);
@@ -200,7 +205,7 @@ TEST(truncated_list_is_never_complete, .rows = ARRAY_LEN(cases))
 
 TEST(errors_are_sticky)
 {
-        CLEANUP(stream_freep) struct stream *s = NULL;
+        CLEANUP(stream_freep) struct stream *s = nullptr;
         struct collected seen = { .stop_at = 2 };
 
         s = stream_new(STREAM_WATCH, 100, on_object, &seen);
@@ -213,7 +218,7 @@ TEST(errors_are_sticky)
 
 TEST(metadata_is_bounded)
 {
-        CLEANUP(stream_freep) struct stream *s = NULL;
+        CLEANUP(stream_freep) struct stream *s = nullptr;
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
         struct collected seen = { .n = 0 };
 
@@ -227,7 +232,7 @@ TEST(metadata_is_bounded)
 
 TEST(memory_is_bounded_by_the_limit)
 {
-        CLEANUP(stream_freep) struct stream *s = NULL;
+        CLEANUP(stream_freep) struct stream *s = nullptr;
         struct collected seen = { .n = 0 };
         char chunk[1000];
 

@@ -47,7 +47,7 @@ static struct ip_prefix prefix(const char *text)
 {
         struct ip_prefix p;
 
-        ck_assert_int_eq(ip_prefix_parse(&p, text, NULL), 0);
+        ck_assert_int_eq(ip_prefix_parse(&p, text, nullptr), 0);
         return p;
 }
 
@@ -57,7 +57,7 @@ TEST(encodes_all_fields)
         CLEANUP(arena_freep) struct arena *a = arena_new(16);
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         struct ip_prefix nets[] = { prefix("2001:db8::/64"), prefix("192.0.2.0/24") };
-        struct nodereport_link links[] = { { "eth1", { 2, 0, 0, 0, 0, 2 }, false, NULL, 0 },
+        struct nodereport_link links[] = { { "eth1", { 2, 0, 0, 0, 0, 2 }, false, nullptr, 0 },
                 { "eth0", { 2, 0, 0, 0, 0, 1 }, true, nets, 2 } };
         struct nodereport_member members[] = { { "n3", NODEREPORT_DEAD, { .family = IP_NONE }, false, false },
                 { "n2", NODEREPORT_ALIVE, ip("fd00::2"), false, false },
@@ -249,7 +249,7 @@ TEST(large_cluster_is_summarized, .rows = ARRAY_LEN(size_cases))
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(16);
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
-        struct nodereport_link link = { "eth0", { 2, 0, 0, 0, 0, 1 }, true, NULL, 0 };
+        struct nodereport_link link = { "eth0", { 2, 0, 0, 0, 0, 1 }, true, nullptr, 0 };
         struct nodereport r = { .version = "1", .has_memberlist = true, .links = &link, .n_links = 1 }, got;
 
         r.n_members = size_cases[_i].n;

@@ -73,7 +73,7 @@ TEST(close_is_asynchronous_and_happens_once)
         struct thing *t = thing_new('a');
 
         thing_close(t, on_closed, trace);
-        thing_close(t, NULL, NULL);
+        thing_close(t, nullptr, nullptr);
         ck_assert_str_eq(trace, "");
         expect_after_run("a.");
 }
@@ -84,7 +84,7 @@ TEST(job_outlives_the_handles)
 
         ck_assert(closer_finish_job(closer_ref(&t->closer)));
         closer_ref(&t->closer);
-        thing_close(t, NULL, NULL);
+        thing_close(t, nullptr, nullptr);
         expect_after_run("");
         ck_assert(!closer_finish_job(&t->closer));
         ck_assert_str_eq(trace, "a");

@@ -78,7 +78,7 @@ TEST(timer_runs_periodically)
                 0);
         ck_assert_int_eq(uv_run(&loop, UV_RUN_DEFAULT), 0);
         ck_assert_uint_eq(n, 5);
-        uv_close((uv_handle_t *)&work, NULL);
+        uv_close((uv_handle_t *)&work, nullptr);
         memtrim_close(&t);
         ck_assert_int_eq(uv_run(&loop, UV_RUN_DEFAULT), 0);
         ck_assert_int_eq(uv_loop_close(&loop), 0);

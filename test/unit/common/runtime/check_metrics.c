@@ -9,8 +9,8 @@
 #include "common/runtime/metrics.h"
 #include "test/lib/unit.h"
 
-static const char *const one_label[] = { "pool", NULL };
-static const char *const two_labels[] = { "node", "ip", NULL };
+static const char *const one_label[] = { "pool", nullptr };
+static const char *const two_labels[] = { "node", "ip", nullptr };
 static const double bounds[] = { 0.005, 0.5, 1, 10 };
 
 static void expect_output(struct metrics *m, const char *want)
@@ -51,12 +51,12 @@ TEST(prints_numbers, .rows = ARRAY_LEN(number_cases))
         CLEANUP(metrics_freep) struct metrics *m = metrics_new();
         char want[128];
 
-        series_set(metrics_series(metrics_family(m, METRIC_GAUGE, "g", "help", NULL, NULL, 0), NULL),
+        series_set(metrics_series(metrics_family(m, METRIC_GAUGE, "g", "help", nullptr, nullptr, 0), nullptr),
                 number_cases[_i].value);
         (void)snprintf(want, sizeof(want), "# HELP g help\n# TYPE g gauge\ng %s\n", number_cases[_i].want);
         expect_output(m, want);
         if (!isnan(number_cases[_i].value))
-                ck_assert_msg(strtod(number_cases[_i].want, NULL) == number_cases[_i].value, "%s",
+                ck_assert_msg(strtod(number_cases[_i].want, nullptr) == number_cases[_i].value, "%s",
                         number_cases[_i].name);
 }
 
@@ -80,7 +80,7 @@ TEST(escapes_labels, .rows = ARRAY_LEN(escape_cases))
         CLEANUP(metrics_freep) struct metrics *m = metrics_new();
         char want[256];
 
-        series_add(metrics_with(metrics_family(m, METRIC_COUNTER, "c", "a\\b\n\"c\"", one_label, NULL, 0),
+        series_add(metrics_with(metrics_family(m, METRIC_COUNTER, "c", "a\\b\n\"c\"", one_label, nullptr, 0),
                            escape_cases[_i].value),
                 1);
         (void)snprintf(want, sizeof(want), "# HELP c a\\\\b\\n\"c\"\n# TYPE c counter\nc{pool=\"%s\"} 1\n",
@@ -93,10 +93,10 @@ TEST(sorts_families_and_series)
         CLEANUP(metrics_freep) struct metrics *m = metrics_new();
         struct metrics_family *b, *a;
 
-        b = metrics_family(m, METRIC_GAUGE, "metallb_b", "Second.", two_labels, NULL, 0);
+        b = metrics_family(m, METRIC_GAUGE, "metallb_b", "Second.", two_labels, nullptr, 0);
         ck_assert_ptr_nonnull(
-                metrics_family(m, METRIC_GAUGE, "metallb_c", "Never used.", one_label, NULL, 0));
-        a = metrics_family(m, METRIC_COUNTER, "metallb_a", "First.", NULL, NULL, 0);
+                metrics_family(m, METRIC_GAUGE, "metallb_c", "Never used.", one_label, nullptr, 0));
+        a = metrics_family(m, METRIC_COUNTER, "metallb_a", "First.", nullptr, nullptr, 0);
         series_set(metrics_with(b, "n2", "192.0.2.1"), 3);
         series_set(metrics_with(b, "n1", "192.0.2.2"), 2);
         series_set(metrics_with(b, "n1", "192.0.2.1"), 1);
@@ -140,7 +140,7 @@ TEST(histogram_without_labels)
         CLEANUP(metrics_freep) struct metrics *m = metrics_new();
         struct series *s;
 
-        s = metrics_series(metrics_family(m, METRIC_HISTOGRAM, "h", "H.", NULL, bounds, 1), NULL);
+        s = metrics_series(metrics_family(m, METRIC_HISTOGRAM, "h", "H.", nullptr, bounds, 1), nullptr);
         series_observe(s, NAN);
         series_observe(s, HUGE_VAL);
         expect_output(m,
@@ -153,8 +153,8 @@ TEST(counters_never_decrease)
         CLEANUP(metrics_freep) struct metrics *m = metrics_new();
         struct series *c, *g;
 
-        c = metrics_series(metrics_family(m, METRIC_COUNTER, "c", "C.", NULL, NULL, 0), NULL);
-        g = metrics_series(metrics_family(m, METRIC_GAUGE, "g", "G.", NULL, NULL, 0), NULL);
+        c = metrics_series(metrics_family(m, METRIC_COUNTER, "c", "C.", nullptr, nullptr, 0), nullptr);
+        g = metrics_series(metrics_family(m, METRIC_GAUGE, "g", "G.", nullptr, nullptr, 0), nullptr);
         series_add(c, 2.5);
         series_add(c, -1);
         series_add(c, NAN);
@@ -170,14 +170,14 @@ TEST(same_name_returns_same_handle)
         CLEANUP(metrics_freep) struct metrics *m = metrics_new();
         struct metrics_family *f;
 
-        f = metrics_family(m, METRIC_GAUGE, "g", "G.", one_label, NULL, 0);
+        f = metrics_family(m, METRIC_GAUGE, "g", "G.", one_label, nullptr, 0);
         ck_assert_ptr_nonnull(f);
-        ck_assert_ptr_eq(metrics_family(m, METRIC_GAUGE, "g", "G.", one_label, NULL, 0), f);
-        ck_assert_ptr_null(metrics_family(m, METRIC_COUNTER, "g", "G.", one_label, NULL, 0));
+        ck_assert_ptr_eq(metrics_family(m, METRIC_GAUGE, "g", "G.", one_label, nullptr, 0), f);
+        ck_assert_ptr_null(metrics_family(m, METRIC_COUNTER, "g", "G.", one_label, nullptr, 0));
         ck_assert_ptr_eq(metrics_with(f, "x"), metrics_with(f, "x"));
         ck_assert_ptr_ne(metrics_with(f, "x"), metrics_with(f, "y"));
         ck_assert_ptr_null(metrics_with(f, "x", "y"));
-        ck_assert_ptr_null(metrics_series(f, NULL));
+        ck_assert_ptr_null(metrics_series(f, nullptr));
 }
 
 TEST(removes_series)
@@ -185,14 +185,14 @@ TEST(removes_series)
         CLEANUP(metrics_freep) struct metrics *m = metrics_new();
         struct metrics_family *f;
 
-        f = metrics_family(m, METRIC_GAUGE, "g", "G.", one_label, NULL, 0);
+        f = metrics_family(m, METRIC_GAUGE, "g", "G.", one_label, nullptr, 0);
         metrics_drop(f, "never was");
         for (int i = 0; i < 3; i++)
                 series_set(metrics_series(f,
                                    (const char *const[]){ i == 0 ? "a"
                                                    : i == 1      ? "b"
                                                                  : "c",
-                                           NULL }),
+                                           nullptr }),
                         i);
         metrics_drop(f, "b");
         metrics_drop(f, "b");
@@ -207,13 +207,13 @@ TEST(removes_series)
 
 TEST(null_handles_do_nothing)
 {
-        ck_assert_ptr_null(metrics_with(NULL, "x"));
-        metrics_drop(NULL, "x");
-        series_add(NULL, 1);
-        series_set(NULL, 1);
-        series_observe(NULL, 1);
-        ck_assert(series_value(NULL) == 0);
-        ck_assert_ptr_null(metrics_free(NULL));
+        ck_assert_ptr_null(metrics_with(nullptr, "x"));
+        metrics_drop(nullptr, "x");
+        series_add(nullptr, 1);
+        series_set(nullptr, 1);
+        series_observe(nullptr, 1);
+        ck_assert(series_value(nullptr) == 0);
+        ck_assert_ptr_null(metrics_free(nullptr));
 }
 
 /* Creates more series than fit into one print batch, in an order that differs from the output order. */
@@ -223,7 +223,7 @@ TEST(many_series_print_in_order)
         CLEANUP(buf_fini) struct buf out = BUF_INIT, want = BUF_INIT;
         struct metrics_family *f;
 
-        f = metrics_family(m, METRIC_GAUGE, "g", "G.", one_label, NULL, 0);
+        f = metrics_family(m, METRIC_GAUGE, "g", "G.", one_label, nullptr, 0);
         buf_adds(&want, "# HELP g G.\n# TYPE g gauge\n");
         for (unsigned i = 0; i < 1000; i++) {
                 char name[16];
@@ -242,7 +242,7 @@ TEST(series_are_bounded)
         struct metrics_family *f;
         char name[16];
 
-        f = metrics_family(m, METRIC_GAUGE, "g", "G.", one_label, NULL, 0);
+        f = metrics_family(m, METRIC_GAUGE, "g", "G.", one_label, nullptr, 0);
         for (unsigned i = 0; i < 20000; i++) {
                 (void)snprintf(name, sizeof(name), "%u", i);
                 ck_assert_ptr_nonnull(metrics_with(f, name));
@@ -260,7 +260,7 @@ TEST(output_limit_is_reported)
         struct metrics_family *f;
         char name[16];
 
-        f = metrics_family(m, METRIC_GAUGE, "g", "G.", one_label, NULL, 0);
+        f = metrics_family(m, METRIC_GAUGE, "g", "G.", one_label, nullptr, 0);
         for (unsigned i = 0; i < 500; i++) {
                 (void)snprintf(name, sizeof(name), "%u", i);
                 (void)metrics_with(f, name);
@@ -293,7 +293,7 @@ static void *count_thread(void *arg)
                         metrics_drop(s->churn, i % 32 ? "0" : name);
                 }
         }
-        return NULL;
+        return nullptr;
 }
 
 TEST(counts_while_printing)
@@ -303,11 +303,11 @@ TEST(counts_while_printing)
         double last = 0;
 
         s.m = metrics_new();
-        s.counts = metrics_family(s.m, METRIC_COUNTER, "c", "C.", one_label, NULL, 0);
-        s.churn = metrics_family(s.m, METRIC_GAUGE, "g", "G.", one_label, NULL, 0);
+        s.counts = metrics_family(s.m, METRIC_COUNTER, "c", "C.", one_label, nullptr, 0);
+        s.churn = metrics_family(s.m, METRIC_GAUGE, "g", "G.", one_label, nullptr, 0);
         s.times = metrics_family(s.m, METRIC_HISTOGRAM, "h", "H.", one_label, bounds, ARRAY_LEN(bounds));
         s.count = metrics_with(s.counts, "x");
-        ck_assert_int_eq(pthread_create(&thread, NULL, count_thread, &s), 0);
+        ck_assert_int_eq(pthread_create(&thread, nullptr, count_thread, &s), 0);
         for (int i = 0; i < 50; i++) {
                 CLEANUP(buf_fini) struct buf out = BUF_INIT;
                 double now;
@@ -318,7 +318,7 @@ TEST(counts_while_printing)
                 ck_assert(now > last);
                 last = now;
         }
-        ck_assert_int_eq(pthread_join(thread, NULL), 0);
+        ck_assert_int_eq(pthread_join(thread, nullptr), 0);
         ck_assert(series_value(s.count) == ROUNDS + 50);
         ck_assert(series_value(metrics_with(s.times, "wire")) == ROUNDS);
         metrics_free(s.m);

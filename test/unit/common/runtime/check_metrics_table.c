@@ -26,11 +26,11 @@ static void register_table(struct metrics *m, struct handles *h)
 
 TEST(table_fills_the_handles)
 {
-        CLEANUP(metrics_freep) struct metrics *m = NULL;
+        CLEANUP(metrics_freep) struct metrics *m = nullptr;
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        struct handles h = { .plain = NULL };
+        struct handles h = { .plain = nullptr };
 
-        register_table(NULL, &h);
+        register_table(nullptr, &h);
         ck_assert(!h.plain && !h.fixed && !h.family);
         m = metrics_new();
         register_table(m, &h);
@@ -52,7 +52,7 @@ static const struct metric_def group_defs[] = {
 /* 150 series are printed in several batches. */
 TEST(counter_group_prints_like_separate_counters)
 {
-        CLEANUP(metrics_freep) struct metrics *grouped = NULL, *separate = NULL;
+        CLEANUP(metrics_freep) struct metrics *grouped = nullptr, *separate = nullptr;
         CLEANUP(buf_fini) struct buf got = BUF_INIT, want = BUF_INIT;
         struct metrics_family *group;
 
@@ -63,7 +63,7 @@ TEST(counter_group_prints_like_separate_counters)
         for (size_t row = 0; row < ARRAY_LEN(group_defs); row++) {
                 const struct metric_def *d = &group_defs[row];
                 struct metrics_family *f =
-                        metrics_family(separate, d->type, d->name, d->help, d->labels, NULL, 0);
+                        metrics_family(separate, d->type, d->name, d->help, d->labels, nullptr, 0);
 
                 for (size_t i = 0; i < 150; i++) {
                         char ip[32];
@@ -83,8 +83,8 @@ TEST(counter_group_prints_like_separate_counters)
 
 TEST(counter_group_is_null_without_a_registry)
 {
-        ck_assert_ptr_null(metrics_counter_group(NULL, group_defs, ARRAY_LEN(group_defs)));
-        series_count(NULL, 1);
+        ck_assert_ptr_null(metrics_counter_group(nullptr, group_defs, ARRAY_LEN(group_defs)));
+        series_count(nullptr, 1);
 }
 
 UNIT_MAIN();

@@ -53,8 +53,8 @@ TEST(rearming_timer_does_not_starve_io, .rows = 2)
         timer_soon(&f.timer, _i == 0 ? on_soon : on_past);
         ck_assert_int_eq(uv_run(&loop, UV_RUN_DEFAULT), 0);
         ck_assert(f.read);
-        uv_close((uv_handle_t *)&f.timer, NULL);
-        uv_close((uv_handle_t *)&f.poll, NULL);
+        uv_close((uv_handle_t *)&f.timer, nullptr);
+        uv_close((uv_handle_t *)&f.poll, nullptr);
         ck_assert_int_eq(uv_run(&loop, UV_RUN_DEFAULT), 0);
         ck_assert_int_eq(uv_loop_close(&loop), 0);
         (void)close(fd[0]);
@@ -74,7 +74,7 @@ TEST(timer_fires_at_due_time)
         ck_assert_int_eq(uv_run(&loop, UV_RUN_DEFAULT), 0);
         ck_assert_int_eq(f.runs, 1);
         ck_assert_uint_ge(uv_now(&loop), due);
-        uv_close((uv_handle_t *)&f.timer, NULL);
+        uv_close((uv_handle_t *)&f.timer, nullptr);
         ck_assert_int_eq(uv_run(&loop, UV_RUN_DEFAULT), 0);
         ck_assert_int_eq(uv_loop_close(&loop), 0);
 }

@@ -16,11 +16,11 @@ static void warn(void *ctx, const struct object *o, const char *message)
         buf_addf(&events, "%s: %.12s;", o->name, strstr(message, "because ") + strlen("because "));
 }
 
-/* Updates the Service s<id>, whose age follows from its name. A NULL @group deletes it. */
+/* Updates the Service s<id>, whose age follows from its name. A nullptr @group deletes it. */
 static void update(unsigned id, unsigned ip, const char *group, const char *want)
 {
-        CLEANUP(json_deletep) cJSON *tree = NULL;
-        CLEANUP(object_freep) struct object *o = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
+        CLEANUP(object_freep) struct object *o = nullptr;
         char json[512], name[16];
 
         (void)snprintf(name, sizeof(name), "s%02u", id);
@@ -30,7 +30,7 @@ static void update(unsigned id, unsigned ip, const char *group, const char *want
                 name, group ? group : "", ip);
         ck_assert(json_parse(&tree, json, strlen(json)) == 0 && service_decode(&o, tree) == 0);
         announced_spread_update(
-                &spread, announced_entry_get(&entries, "ns", name), group ? service_of(o) : NULL);
+                &spread, announced_entry_get(&entries, "ns", name), group ? service_of(o) : nullptr);
         ck_assert_str_eq(buf_str(&events), want);
         buf_fini(&events);
 }
@@ -68,7 +68,7 @@ TEST(seventeenth_member_is_reported)
         update(17, 17, "g", "s17: the group al;");
         update(17, 17, "g", "");
         update(0, 100, "g", "s16: the group al;");
-        update(5, 5, NULL, "");
+        update(5, 5, nullptr, "");
         update(5, 5, "g", "s16: the group al;");
 }
 
@@ -76,7 +76,7 @@ TEST(second_group_on_one_ip_is_reported)
 {
         update(1, 1, "g", "");
         update(2, 1, "h", "s02: an older Ser;");
-        update(1, 1, NULL, "");
+        update(1, 1, nullptr, "");
         update(2, 1, "h", "");
 }
 

@@ -377,7 +377,7 @@ static bool has_address(void *ctx)
         const struct controller_fixture *s = ctx;
 
         return json_at(fake_cluster_get(s->api, "services", "d", s->want_name), "status.loadBalancer") !=
-                NULL;
+                nullptr;
 }
 
 /* The deadline also holds for a Service that is created just after other Services were diagnosed. */
@@ -727,7 +727,7 @@ TEST(diagnoses_run_in_short_batches)
         ck_assert_int_eq(uv_check_start(&batches.check, on_loop_iteration), 0);
         controller_fixture_start(&s);
         ck_assert(fake_run_until(&s.loop, all_have_a_reason, &s));
-        uv_close((uv_handle_t *)&batches.check, NULL);
+        uv_close((uv_handle_t *)&batches.check, nullptr);
         controller_fixture_fini(&s);
         clock_simulate_thread_cpu(0);
         log_set_fd(STDOUT_FILENO);
@@ -758,7 +758,7 @@ static void count_warning(void *ctx, const char *resource, cJSON *o)
 static void start_counting_warnings(struct controller_fixture *s)
 {
         warnings.n = 0;
-        fake_cluster_set_mutator(s->api, count_warning, NULL);
+        fake_cluster_set_mutator(s->api, count_warning, nullptr);
         controller_fixture_start(s);
 }
 

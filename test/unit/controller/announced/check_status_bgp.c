@@ -267,7 +267,7 @@ TEST(unavailable_list_does_not_delay_layer2, .rows = 2 * ARRAY_LEN(resources))
         inject(&s, resources[_i / 2], _i % 2 ? 403 : 404);
         controller_fixture_start(&s);
         EXPECT_AFTER(&s, 3, "Announced");
-        ck_assert(manager_is_ready(s.r, NULL));
+        ck_assert(manager_is_ready(s.r, nullptr));
         ck_assert_str_eq(advertised(&s, "status"), "True");
         controller_fixture_fini(&s);
 }
@@ -304,8 +304,8 @@ TEST(statuses_are_not_watched_without_bgp, .rows = 2)
                 fake_cluster_delete(s.api, "bgpadvertisements", "lb", "all");
         controller_fixture_start(&s);
         EXPECT_AFTER(&s, 5, "NoAdvertisement");
-        ck_assert_uint_eq(fake_cluster_requests(s.api, NULL, "servicebgpstatuses"), 0);
-        ck_assert(s.bgp_disabled == (fake_cluster_requests(s.api, NULL, "bgppeers") == 0));
+        ck_assert_uint_eq(fake_cluster_requests(s.api, nullptr, "servicebgpstatuses"), 0);
+        ck_assert(s.bgp_disabled == (fake_cluster_requests(s.api, nullptr, "bgppeers") == 0));
         controller_fixture_fini(&s);
 }
 

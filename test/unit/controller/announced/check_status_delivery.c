@@ -97,7 +97,7 @@ static void setup(const char *advertisements)
                 "{'metadata':{'namespace':'lb','name':'r'},'spec':{'myASN':1,'peerASN':2,'peerAddress':'10.0.0.9','dualStackAddressFamily':true}}");
         put_speaker("n1", "Established");
         put_speaker("n2", "Established");
-        fake_cluster_set_mutator(f.api, note_warning, NULL);
+        fake_cluster_set_mutator(f.api, note_warning, nullptr);
 }
 
 static const char *announced(const char *ns, const char *field)
@@ -380,14 +380,14 @@ static const char *watched_slices(void)
 {
         fake_run_for(&f.loop, 5000);
         slices_request[0] = '\0';
-        fake_cluster_set_fault(f.api, note_slices_request, NULL);
+        fake_cluster_set_fault(f.api, note_slices_request, nullptr);
         fake_cluster_close_watches(f.api, false);
         fake_run_for(&f.loop, 5000);
         return slices_request;
 }
 
 #define EXPECT_WATCH(text, is_present) \
-        ck_assert_msg((strstr(watched_slices(), text) != NULL) == (is_present), "%s", slices_request)
+        ck_assert_msg((strstr(watched_slices(), text) != nullptr) == (is_present), "%s", slices_request)
 
 TEST(only_the_slices_of_a_dual_stack_service_are_watched)
 {
@@ -528,7 +528,7 @@ TEST(condition_is_removed_once_the_speakers_have_withdrawn, .rows = 2)
         EXPECT_AFTER(60, "d", "");
         ck_assert_uint_eq(warnings.n, 1);
         ck_assert_str_eq(service_ip(&f, "s"), "10.9.0.1");
-        f.lb_class = NULL;
+        f.lb_class = nullptr;
         put_status(statuses, "d", "n1");
         controller_fixture_restart(&f);
         EXPECT_AFTER(5, "d", "Announced");
@@ -545,7 +545,7 @@ TEST(condition_stays_while_the_statuses_are_loading, .rows = 2)
         controller_fixture_fini(&f);
 }
 
-/* Stores a Service of another class with an IP of the pool "p". If @writer is NULL, it has no record. */
+/* Stores a Service of another class with an IP of the pool "p". If @writer is nullptr, it has no record. */
 static void put_other_class(const char *writer, const char *uid)
 {
         char record[256] = "";
@@ -569,10 +569,10 @@ static void put_other_class(const char *writer, const char *uid)
  * the Service has been restored from another cluster (case 2). */
 TEST(condition_of_another_installation_stays, .rows = 3)
 {
-        static const char *const writers[] = { "theirs", NULL, "lb" };
+        static const char *const writers[] = { "theirs", nullptr, "lb" };
 
         setup("l2advertisements");
-        put_other_class(writers[_i], _i == 2 ? "old" : NULL);
+        put_other_class(writers[_i], _i == 2 ? "old" : nullptr);
         controller_fixture_start(&f);
         EXPECT_AFTER(120, "d", "Announced");
         ck_assert_uint_eq(writes(), 0);
@@ -589,12 +589,12 @@ static bool has_written(void *ctx UNUSED)
 TEST(condition_that_comes_back_stays, .rows = 2)
 {
         setup("l2advertisements");
-        put_other_class("lb", NULL);
+        put_other_class("lb", nullptr);
         controller_fixture_start(&f);
-        ck_assert(fake_run_until(&f.loop, has_written, NULL));
+        ck_assert(fake_run_until(&f.loop, has_written, nullptr));
         if (_i == 1)
                 EXPECT_AFTER(2, "d", "");
-        put_other_class("theirs", NULL);
+        put_other_class("theirs", nullptr);
         EXPECT_AFTER(120, "d", "Announced");
         ck_assert_uint_eq(writes(), 1);
         ck_assert_uint_eq(warnings.n, 0);
@@ -605,7 +605,7 @@ TEST(condition_that_comes_back_stays, .rows = 2)
 TEST(deleted_service_gets_no_warning, .rows = 2)
 {
         setup("l2advertisements");
-        put_other_class("lb", NULL);
+        put_other_class("lb", nullptr);
         controller_fixture_start(&f);
         EXPECT_AFTER(_i == 0 ? 2 : 7, "d", _i == 0 ? "Announced" : "");
         fake_cluster_delete(f.api, "services", "d", "s");

@@ -43,18 +43,19 @@ static const cJSON *service(void)
         return fake_cluster_get(f.api, "services", "d", "s");
 }
 
-/* Creates the Service with a request for @ips, or changes its request. @ingress replaces the IP in its status unless it is NULL. */
+/* Creates the Service with a request for @ips, or changes its request. @ingress replaces the IP in its status
+ * unless it is nullptr. */
 static void request(const char *ips, const char *ingress)
 {
         CLEANUP(json_deletep) cJSON *status = cJSON_Duplicate(json_at(service(), "status"), true);
-        CLEANUP(freep) char *text = NULL;
+        CLEANUP(freep) char *text = nullptr;
 
         if (ingress)
                 cJSON_SetValuestring(
                         cJSON_GetObjectItem(
                                 cJSON_GetArrayItem(json_at(status, "loadBalancer.ingress"), 0), "ip"),
                         ingress);
-        text = status ? cJSON_PrintUnformatted(status) : NULL;
+        text = status ? cJSON_PrintUnformatted(status) : nullptr;
         put("services",
                 "{'metadata':{'namespace':'d','name':'s','annotations':{'metallb.io/loadBalancerIPs':'%s'}},'spec':{'type':'LoadBalancer',"
                 "'ipFamilyPolicy':'PreferDualStack','clusterIPs':['10.96.0.1'%s],'ports':[{'port':80}]},'status':%s}",
@@ -135,7 +136,7 @@ static const struct {
 
 static void serve_a(size_t protocol)
 {
-        request(A, NULL);
+        request(A, nullptr);
         EXPECT_AFTER(300, "", "none");
         announce(protocols[protocol].resource, "n1", A);
         EXPECT_AFTER(100, "True", protocols[protocol].with_a);
@@ -158,9 +159,9 @@ TEST(ip_stays_recorded_for_as_long_as_the_service_has_it, .rows = 2)
         fake_cluster_delete(f.api, "endpointslices", "d", "s2");
         controller_fixture_restart(&f);
         EXPECT_AFTER(60000, "False", protocols[_i].with_a);
-        request(B, NULL);
+        request(B, nullptr);
         EXPECT_AFTER(100, "False", "");
-        request(A, NULL);
+        request(A, nullptr);
         EXPECT_AFTER(100, "False", "");
 }
 
@@ -175,8 +176,8 @@ TEST(condition_is_not_true_until_the_new_ip_is_announced, .rows = 4)
         const size_t p = (size_t)_i % 2;
 
         serve_a(p);
-        request(B, _i < 2 ? NULL : B);
-        ck_assert(fake_run_until(&f.loop, has_b, NULL));
+        request(B, _i < 2 ? nullptr : B);
+        ck_assert(fake_run_until(&f.loop, has_b, nullptr));
         EXPECT_AFTER(_i < 2 ? 0 : 100, "", "");
         for (int i = 0; i < 30; i++) {
                 fake_run_for(&f.loop, 1000);
@@ -194,7 +195,7 @@ TEST(new_ip_without_an_advertisement_is_reported_with_the_ip)
                 "{'metadata':{'namespace':'lb','name':'all'},'spec':{'ipAddressPools':['p']}}");
         fake_cluster_delete(f.api, "bgpadvertisements", "lb", "all");
         fake_run_for(&f.loop, 3000);
-        request("10.8.0.1", NULL);
+        request("10.8.0.1", nullptr);
         EXPECT_AFTER(100, "False", "");
         ck_assert_str_eq(announced("reason"), "NoAdvertisement");
 }
@@ -202,10 +203,10 @@ TEST(new_ip_without_an_advertisement_is_reported_with_the_ip)
 /* Then a speaker that names the IP takes the object over. */
 TEST(nothing_is_recorded_if_the_speaker_names_no_ip, .rows = 2)
 {
-        request(A, NULL);
+        request(A, nullptr);
         announce(protocols[_i].resource, "n1", "");
         EXPECT_AFTER(20000, "True", "none");
-        request(B, NULL);
+        request(B, nullptr);
         EXPECT_AFTER(100, "True", "none");
         ck_assert_uint_eq(writes(), 3);
         announce(protocols[_i].resource, "n1", B);
@@ -215,7 +216,7 @@ TEST(nothing_is_recorded_if_the_speaker_names_no_ip, .rows = 2)
 /* The second IP follows on the same node (case 0), on another (case 1), or by BGP (case 2). */
 TEST(second_ip_costs_no_write_and_no_wait, .rows = 3)
 {
-        request(BOTH, NULL);
+        request(BOTH, nullptr);
         announce(L2, "n1", SIX);
         EXPECT_AFTER(1000, "", "none");
         announce(_i < 2 ? L2 : BGP, _i == 0 ? "n1" : "n2", _i == 0 ? BOTH : A);
@@ -226,7 +227,7 @@ TEST(second_ip_costs_no_write_and_no_wait, .rows = 3)
 
 TEST(ip_that_is_not_announced_is_named_and_not_recorded, .rows = 2)
 {
-        request(BOTH, NULL);
+        request(BOTH, nullptr);
         announce(L2, "n1", _i ? A : SIX);
         EXPECT_AFTER(4000, "False", _i ? "layer2=" A : "layer2=" SIX);
         ck_assert_str_eq(announced("reason"), "NotTaken");
@@ -238,7 +239,7 @@ TEST(ip_that_is_not_announced_is_named_and_not_recorded, .rows = 2)
 
 TEST(bgp_must_announce_both_ips)
 {
-        request(BOTH, NULL);
+        request(BOTH, nullptr);
         announce(BGP, "n1", SIX);
         fake_run_for(&f.loop, 30000);
         ck_assert_str_ne(announced("status"), "True");

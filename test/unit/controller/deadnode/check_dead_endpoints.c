@@ -25,7 +25,7 @@ static const struct {
         size_t want_spared;
         const char *slices[SLICES_MAX];
 } cases[] = {
-        { "no slices", "", 0, { NULL } },
+        { "no slices", "", 0, { nullptr } },
         { "the usual case", "a/1 b/1 ", 0, { SLICE("web", DEAD("b") LIVE DEAD("a")) } },
         { "nothing on the node", "", 0, { SLICE("web", LIVE) } },
         { "the Pod is not ready", "", 0, { SLICE("web", POD_WITH("dead", "a", "'ready':false") LIVE) } },
@@ -86,7 +86,7 @@ static const struct service *find_service(void *ctx UNUSED, const char *ns, cons
         for (size_t i = 0; i < ARRAY_LEN(services); i++)
                 if (strcmp(ns, "shop") == 0 && strcmp(name, services[i].meta.name) == 0)
                         return &services[i];
-        return NULL;
+        return nullptr;
 }
 
 static bool is_silent(void *ctx UNUSED, const char *node)
@@ -99,8 +99,8 @@ TEST(selects_pods, .rows = ARRAY_LEN(cases))
         CLEANUP(arena_freep) struct arena *a = arena_new(64);
         CLEANUP(buf_fini) struct buf got = BUF_INIT;
         const struct endpointslice_pods *slices[SLICES_MAX];
-        struct object *objects[SLICES_MAX] = { NULL };
-        struct dead_endpoints_input in = { "dead", "", slices, 0, find_service, is_silent, NULL };
+        struct object *objects[SLICES_MAX] = { nullptr };
+        struct dead_endpoints_input in = { "dead", "", slices, 0, find_service, is_silent, nullptr };
         struct dead_pod_list pods;
 
         for (size_t i = 0; i < SLICES_MAX && cases[_i].slices[i]; i++) {

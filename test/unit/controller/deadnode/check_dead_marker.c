@@ -102,7 +102,7 @@ static const struct informer *cache(void *ctx UNUSED, const char *resource)
 {
         const struct informer *inf = strcmp(resource, "nodes") == 0 ? f.nodes : f.services;
 
-        return informer_is_synced(inf) ? inf : NULL;
+        return informer_is_synced(inf) ? inf : nullptr;
 }
 
 static bool may_write(void *ctx UNUSED, unsigned for_ms UNUSED)
@@ -127,22 +127,22 @@ static void setup(void)
 {
         const struct informer_conf nodes = { .type = &resource_nodes, .decode = node_decode };
         const struct informer_conf services = { .type = &resource_services, .decode = service_decode };
-        struct kube_conf conf = { .server = NULL };
+        struct kube_conf conf = { .server = nullptr };
 
         memset(&f, 0, sizeof(f));
         f.is_leader = true;
         ck_assert_int_eq(uv_loop_init(&f.loop), 0);
         f.api = fake_cluster_new(&f.loop);
-        fake_cluster_set_fault(f.api, inject_fault, NULL);
+        fake_cluster_set_fault(f.api, inject_fault, nullptr);
         put_node("a", "127.0.0.2");
         put_node("b", "::1");
         put_node("x", SILENT_IP);
         put_service();
         renew_lease();
         conf.server = strdup(fake_cluster_url(f.api));
-        ck_assert_int_eq(kube_new(&f.kube, &f.loop, &conf, NULL, NULL, NULL), 0);
+        ck_assert_int_eq(kube_new(&f.kube, &f.loop, &conf, nullptr, nullptr, nullptr), 0);
         kube_conf_fini(&conf);
-        f.events = events_new(f.kube, "metallb-controller", "h", NULL);
+        f.events = events_new(f.kube, "metallb-controller", "h", nullptr);
         ck_assert_int_eq(informer_new(&f.nodes, f.kube, &nodes), 0);
         ck_assert_int_eq(informer_new(&f.services, f.kube, &services), 0);
         start_marker();
@@ -160,15 +160,15 @@ static void on_kube_closed(void *ctx UNUSED)
 
 static void on_marker_closed(void *ctx UNUSED)
 {
-        informer_close(f.nodes, ignore, NULL);
-        informer_close(f.services, ignore, NULL);
-        events_close(f.events, ignore, NULL);
-        kube_close(f.kube, on_kube_closed, NULL);
+        informer_close(f.nodes, ignore, nullptr);
+        informer_close(f.services, ignore, nullptr);
+        events_close(f.events, ignore, nullptr);
+        kube_close(f.kube, on_kube_closed, nullptr);
 }
 
 static void teardown(void)
 {
-        dead_marker_close(f.marker, on_marker_closed, NULL);
+        dead_marker_close(f.marker, on_marker_closed, nullptr);
         fake_finish_loop(&f.loop);
 }
 
@@ -222,7 +222,7 @@ TEST(a_second_silent_node_stops_the_attempt)
 
 TEST(a_new_leader_compares_old_reports_with_the_lease, .rows = 2)
 {
-        dead_marker_close(f.marker, NULL, NULL);
+        dead_marker_close(f.marker, nullptr, nullptr);
         report_twice(true);
         if (_i)
                 renew_lease();
@@ -233,12 +233,12 @@ TEST(a_new_leader_compares_old_reports_with_the_lease, .rows = 2)
 TEST(waits_for_leadership_and_for_the_api_server, .rows = 2)
 {
         f.is_leader = _i != 0;
-        f.faulty_resource = _i ? "leases" : NULL;
+        f.faulty_resource = _i ? "leases" : nullptr;
         f.fault = 500;
         report_twice(true);
         ck_assert_uint_eq(patches_after(12000), 0);
         f.is_leader = true;
-        f.faulty_resource = NULL;
+        f.faulty_resource = nullptr;
         ck_assert_uint_eq(patches_after(12000), N_PODS);
 }
 

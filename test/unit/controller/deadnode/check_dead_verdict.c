@@ -55,8 +55,8 @@ TEST(guards_decide, .rows = ARRAY_LEN(cases))
         for (const char *r = cases[_i].reports; *r; r++)
                 node.reports[node.n_reports++] =
                         (struct dead_report){ .revision = *r == 'o' ? 9 : 11, .is_reachable = *r != 'u' };
-        ck_assert_msg(dead_decide(node.n_reports ? &node : NULL, &e) == want, "%s", cases[_i].name);
-        ck_assert((dead_verdict_text(want) != NULL) == (want >= DEAD_TOO_MANY_SILENT));
+        ck_assert_msg(dead_decide(node.n_reports ? &node : nullptr, &e) == want, "%s", cases[_i].name);
+        ck_assert((dead_verdict_text(want) != nullptr) == (want >= DEAD_TOO_MANY_SILENT));
         /* A guard objects only once its evidence is there. The hold does not stop the marking that began it. */
         e.stage = DEAD_HAS_REPORTS;
         ck_assert_int_eq(dead_decide(&node, &e), want >= DEAD_NOT_SILENT ? DEAD_PROCEED : want);
@@ -77,7 +77,7 @@ static void report(
 
 TEST(a_rewritten_report_is_not_new)
 {
-        struct dead_node *table = NULL, *node;
+        struct dead_node *table = nullptr, *node;
 
         report(&table, "a", "x", true, 5);
         report(&table, "b", "x", true, 6);
@@ -95,19 +95,19 @@ TEST(a_rewritten_report_is_not_new)
 
 TEST(the_hold_outlives_the_reports)
 {
-        struct dead_node *table = NULL;
+        struct dead_node *table = nullptr;
 
         report(&table, "a", "x", true, 5);
         table->hold_until_ms = NOW_MS + DEAD_HOLD_MS;
-        dead_nodes_update(&table, "a", NULL, 0, NOW_MS + DEAD_HOLD_MS - 1);
+        dead_nodes_update(&table, "a", nullptr, 0, NOW_MS + DEAD_HOLD_MS - 1);
         ck_assert(table && table->n_reports == 0);
-        dead_nodes_update(&table, "b", NULL, 0, NOW_MS + DEAD_HOLD_MS);
+        dead_nodes_update(&table, "b", nullptr, 0, NOW_MS + DEAD_HOLD_MS);
         ck_assert_ptr_null(table);
 }
 
 TEST(reports_are_limited)
 {
-        struct dead_node *table = NULL;
+        struct dead_node *table = nullptr;
         char name[DEAD_NAME_MAX + 1] = "";
 
         memset(name, 'n', DEAD_NAME_MAX);

@@ -25,12 +25,12 @@ static const struct {
         { WITH(POD("b", "component", "frr-k8s", "Running")), true },
         { WITH("{}"), true },
         { "{\"metadata\":{\"continue\":\"x\"},\"items\":[" OWN "]}", false },
-        { NULL, false },
+        { nullptr, false },
 };
 
 TEST(list_gives_the_expected_result, .rows = ARRAY_LEN(rows))
 {
-        CLEANUP(json_deletep) cJSON *list = NULL;
+        CLEANUP(json_deletep) cJSON *list = nullptr;
 
         if (rows[_i].list)
                 ck_assert_int_eq(json_parse(&list, rows[_i].list, strlen(rows[_i].list)), 0);

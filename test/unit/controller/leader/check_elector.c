@@ -52,12 +52,12 @@ static void fixture_init_with(struct fixture *s, const struct kube_limits *limit
         ck_assert_int_eq(uv_loop_init(&s->loop), 0);
         s->api = fake_cluster_new(&s->loop);
         fake_cluster_set_fault(s->api, inject_fault, s);
-        s->k = connect_kube(&s->loop, fake_cluster_url(s->api), limits, NULL);
+        s->k = connect_kube(&s->loop, fake_cluster_url(s->api), limits, nullptr);
 }
 
 static void fixture_init(struct fixture *s)
 {
-        fixture_init_with(s, NULL);
+        fixture_init_with(s, nullptr);
 }
 
 static void on_a(void *ctx, bool leading)
@@ -83,7 +83,7 @@ static struct elector *start_elector(struct fixture *s, const char *identity, vo
         const struct elector_conf conf = {
                 .kube = s->k, .ns = "lb", .identity = identity, .on_change = on_change, .ctx = s
         };
-        struct elector *l = NULL;
+        struct elector *l = nullptr;
 
         ck_assert_int_eq(elector_new(&l, &conf), 0);
         s->n_open++;
@@ -113,8 +113,8 @@ static void fixture_fini(struct fixture *s)
                 elector_close(s->b, on_child_closed, s);
         if (s->secret)
                 memberlist_secret_close(s->secret, on_child_closed, s);
-        s->a = s->b = NULL;
-        s->secret = NULL;
+        s->a = s->b = nullptr;
+        s->secret = nullptr;
         fake_finish_loop(&s->loop);
         ck_assert_uint_eq(s->n_open, 0);
 }
@@ -223,7 +223,7 @@ TEST(lease_requests_wait_for_no_other_request)
         s.fault = FAKE_CLUSTER_DELAY_REQUEST;
         s.fault_resource = "services";
         s.faults_left = 1;
-        ck_assert_int_eq(kube_send(s.k, NULL, &slow), 0);
+        ck_assert_int_eq(kube_send(s.k, nullptr, &slow), 0);
         s.a = start_elector(&s, "pod-a", on_a);
         ck_assert(fake_run_until(&s.loop, a_leads, &s));
         ck_assert_uint_eq(n_responses, 0);
@@ -286,7 +286,7 @@ TEST(standby_release_does_not_write_lease)
         elector_release(s.b, on_released, &s); /* Release while a read of the Lease is in flight. */
         fake_cluster_release(s.api);
         ck_assert(fake_run_until(&s.loop, is_released, &s));
-        ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", NULL), 0);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", nullptr), 0);
         fixture_fini(&s);
 }
 
@@ -305,13 +305,14 @@ TEST(same_identity_leads_at_once)
 }
 
 static const struct role {
-        const char *name, *method; /* `method` selects the Lease requests that are denied; NULL denies all. */
+        /* `method` selects the Lease requests that are denied; nullptr denies all. */
+        const char *name, *method;
         int states; /* HTTP status for all ConfigurationState requests; 0 serves them normally. */
 } roles[] = {
-        { "MetalLB's", NULL, 0 },
+        { "MetalLB's", nullptr, 0 },
         { "may only read Leases", "POST", 0 },
-        { "of 0.14", NULL, 403 },
-        { "MetalLB's, with kinds of 0.14", NULL, 404 },
+        { "of 0.14", nullptr, 403 },
+        { "MetalLB's, with kinds of 0.14", nullptr, 404 },
 };
 
 static int role_fault(void *ctx, const struct fake_cluster_request *q)
@@ -358,7 +359,7 @@ TEST(leads_without_lease_permission, .rows = ARRAY_LEN(roles))
         }
         elector_release(s.a, on_released, &s);
         ck_assert(fake_run_until(&s.loop, is_released, &s));
-        ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", NULL), 0);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", nullptr), 0);
         if (uses_annotation) {
                 fake_run_for(&s.loop, 2000);
                 ck_assert(s.b_leads);
@@ -464,7 +465,7 @@ static bool a_stopped_leading(void *ctx)
 
 static bool b_is_denied(void *ctx)
 {
-        return strstr(elector_status_text(((struct fixture *)ctx)->b), "rejects the Lease") != NULL;
+        return strstr(elector_status_text(((struct fixture *)ctx)->b), "rejects the Lease") != nullptr;
 }
 
 static const int denial_statuses[] = { 401, 403 };
@@ -513,7 +514,7 @@ TEST(denied_standby_logs_once, .rows = ARRAY_LEN(denial_statuses))
         log_set_fd(STDOUT_FILENO);
         rewind(log);
         while (fgets(line, sizeof(line), log))
-                n += strstr(line, "cannot read or update the leader-election Lease") != NULL;
+                n += strstr(line, "cannot read or update the leader-election Lease") != nullptr;
         (void)fclose(log);
         ck_assert_uint_eq(n, 1);
         s.faults_left = 0;
@@ -527,9 +528,9 @@ static const struct {
         bool is_standby, points_to_webhooks;
 } lease_faults[] = {
         { "PUT", FAKE_CLUSTER_DELAY_REQUEST, false, true },
-        { NULL, FAKE_CLUSTER_DELAY_REQUEST, false, false }, /* Reads time out too. */
+        { nullptr, FAKE_CLUSTER_DELAY_REQUEST, false, false }, /* Reads time out too. */
         /* A read times out after one that has succeeded. */
-        { NULL, FAKE_CLUSTER_DELAY_REQUEST, true, false },
+        { nullptr, FAKE_CLUSTER_DELAY_REQUEST, true, false },
         { "PUT", 500, false, false },
 };
 
@@ -613,7 +614,7 @@ TEST(leadership_is_stable_on_slow_server, .rows = ARRAY_LEN(slow_ms))
         ck_assert(fake_run_until(&s.loop, a_leads, &s));
         fake_run_for(&s.loop, 300000);
         ck_assert_uint_eq(s.changes, 1);
-        uv_close((uv_handle_t *)&s.slow, NULL);
+        uv_close((uv_handle_t *)&s.slow, nullptr);
         fixture_fini(&s);
 }
 
@@ -685,12 +686,12 @@ static const struct {
         const char *method, *resource;
         const char *owner;
 } secret_cases[] = {
-        { "owned", "controller", 0, 0, NULL, NULL, "dep-uid" },
-        { "no deployment named", "", 0, 0, NULL, NULL, "" },
-        { "deployment unknown", "other", 0, 0, NULL, NULL, "" },
+        { "owned", "controller", 0, 0, nullptr, nullptr, "dep-uid" },
+        { "no deployment named", "", 0, 0, nullptr, nullptr, "" },
+        { "deployment unknown", "other", 0, 0, nullptr, nullptr, "" },
         { "deployment not to be read", "controller", 403, 1000, "GET", "deployments", "" },
         { "deployment refused for a moment", "controller", 403, 4, "GET", "deployments", "dep-uid" },
-        { "a bad start", "controller", 503, 2, NULL, NULL, "dep-uid" },
+        { "a bad start", "controller", 503, 2, nullptr, nullptr, "dep-uid" },
         { "cut while creating", "controller", FAKE_CLUSTER_RESET, 1, "POST", "secrets", "dep-uid" },
         { "made, but the answer was lost", "controller", FAKE_CLUSTER_LOSE_RESPONSE, 1, "POST", "secrets",
                 "dep-uid" },
@@ -735,7 +736,7 @@ TEST(keeps_existing_secret)
         ck_assert_str_eq(
                 json_str_at(fake_cluster_get(s.api, "secrets", "lb", "memberlist"), "data.secretkey", ""),
                 "b2xk");
-        ck_assert_uint_eq(fake_cluster_requests(s.api, "POST", NULL), 0);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "POST", nullptr), 0);
         fixture_fini(&s);
 }
 

@@ -21,19 +21,19 @@ struct server {
 
 static cJSON *server_get(struct server *s)
 {
-        return s->lease ? cJSON_Duplicate(s->lease, true) : NULL;
+        return s->lease ? cJSON_Duplicate(s->lease, true) : nullptr;
 }
 
 static enum lease_result server_put(struct server *s, const char *body, bool create)
 {
-        cJSON *o = NULL, *meta;
+        cJSON *o = nullptr, *meta;
         char rv[16];
 
         ck_assert_int_eq(json_parse(&o, body, strlen(body)), 0);
         meta = cJSON_GetObjectItem(o, "metadata");
         ck_assert_str_eq(json_str_at(o, "metadata.name", ""), "l");
         ck_assert_str_eq(json_str_at(o, "metadata.namespace", ""), "n");
-        if (create ? s->lease != NULL
+        if (create ? s->lease != nullptr
                    : !s->lease ||
                                 strcmp(json_str_at(o, "metadata.resourceVersion", ""),
                                         json_str_at(s->lease, "metadata.resourceVersion", "")) != 0) {
@@ -51,7 +51,7 @@ static enum lease_result server_put(struct server *s, const char *body, bool cre
 static void server_fini(struct server *s)
 {
         cJSON_Delete(s->lease);
-        s->lease = NULL;
+        s->lease = nullptr;
 }
 
 static void start(struct lease *l, const char *identity, uint64_t now_ms)
@@ -66,7 +66,7 @@ static void start(struct lease *l, const char *identity, uint64_t now_ms)
 static bool run_next_action(struct lease *l, struct server *s, uint64_t now_ms)
 {
         CLEANUP(buf_fini) struct buf body = BUF_INIT;
-        CLEANUP(json_deletep) cJSON *seen = NULL;
+        CLEANUP(json_deletep) cJSON *seen = nullptr;
         enum lease_result r;
         uint64_t at_ms = 0;
         enum lease_action what = lease_next(l, now_ms, &at_ms);
@@ -82,7 +82,7 @@ static bool run_next_action(struct lease *l, struct server *s, uint64_t now_ms)
         }
         lease_format_object(l, &body, "n", "l", now_ms, WALL_US + (int64_t)now_ms * 1000, false);
         r = server_put(s, buf_str(&body), what == LEASE_CREATE);
-        seen = r == LEASE_DONE ? server_get(s) : NULL;
+        seen = r == LEASE_DONE ? server_get(s) : nullptr;
         lease_write_done(l, r, seen, now_ms);
         return true;
 }
@@ -110,7 +110,7 @@ static const struct {
         { "typical", { .identity = "pod-1" }, 0 },
         { "own times", { .identity = "pod-1", .duration_s = 4, .renew_ms = 1000 }, 0 },
         { "no identity", { .identity = "" }, -EINVAL },
-        { "none at all", { .identity = NULL }, -EINVAL },
+        { "none at all", { .identity = nullptr }, -EINVAL },
         { "renews too late", { .identity = "pod-1", .duration_s = 4, .renew_ms = 2000 }, -EINVAL },
 };
 
@@ -164,7 +164,7 @@ static const struct {
         { "its own, left over", "a", "{\"holderIdentity\":\"a\",\"leaseDurationSeconds\":12}", 0 },
         { "released", "b", "{\"holderIdentity\":\"\",\"leaseDurationSeconds\":1}", 0 },
         { "empty spec", "b", "{}", 0 },
-        { "no spec", "b", NULL, 0 },
+        { "no spec", "b", nullptr, 0 },
         { "a holder with a longer promise", "b", "{\"holderIdentity\":\"a\",\"leaseDurationSeconds\":20}",
                 20000 },
         { "a promise of days", "b", "{\"holderIdentity\":\"a\",\"leaseDurationSeconds\":1000000}", 60000 },
@@ -210,7 +210,7 @@ TEST(takes_over_only_after_holder_stops)
 TEST(release_hands_over_at_once)
 {
         CLEANUP(buf_fini) struct buf body = BUF_INIT;
-        CLEANUP(json_deletep) cJSON *seen = NULL;
+        CLEANUP(json_deletep) cJSON *seen = nullptr;
         struct server s = { .rv = 0 };
         struct lease a, b;
         uint64_t taken_ms;
@@ -269,7 +269,7 @@ TEST(applied_write_with_lost_response_is_detected)
         ck_assert_int_eq(lease_next(&l, 4000, &at_ms), LEASE_UPDATE);
         lease_format_object(&l, &body, "n", "l", 4000, WALL_US + 4000000, false);
         ck_assert_int_eq(server_put(&s, buf_str(&body), false), LEASE_DONE);
-        lease_write_done(&l, LEASE_FAILED, NULL, 7000);
+        lease_write_done(&l, LEASE_FAILED, nullptr, 7000);
         ck_assert_uint_eq(lease_expiry(&l), 12000); /* An unconfirmed write does not extend the lease. */
         ck_assert_int_eq(lease_next(&l, 7999, &at_ms), LEASE_WAIT);
         ck_assert_uint_eq(at_ms, 8000);
@@ -285,7 +285,7 @@ TEST(applied_write_with_lost_response_is_detected)
 TEST(lease_period_starts_when_write_is_sent)
 {
         CLEANUP(buf_fini) struct buf body = BUF_INIT;
-        CLEANUP(json_deletep) cJSON *seen = NULL;
+        CLEANUP(json_deletep) cJSON *seen = nullptr;
         struct server s = { .rv = 0 };
         struct lease l;
 
@@ -373,7 +373,7 @@ TEST(unreachable_server_is_retried_once_a_second)
                         continue;
                 }
                 lease_format_object(&l, &body, "n", "l", t, WALL_US, false);
-                lease_write_done(&l, LEASE_FAILED, NULL, t);
+                lease_write_done(&l, LEASE_FAILED, nullptr, t);
         }
         ck_assert_uint_ge(n, 50);
         ck_assert_uint_le(n, 60);
@@ -435,7 +435,7 @@ static void request_begin(struct process *p, struct rng *rng, uint64_t now_ms)
         p->f = (struct sim_request){
                 .active = true,
                 .what = what,
-                .body = what == LEASE_READ ? NULL : buf_take(&body),
+                .body = what == LEASE_READ ? nullptr : buf_take(&body),
                 .apply_ms =
                         rng_below(rng, 100) < 10 ? UINT64_MAX : now_ms + rng_below(rng, slow ? 20000 : 50),
         };
@@ -456,7 +456,7 @@ static void request_end(struct process *p, uint64_t now_ms)
         else if (p->f.what == LEASE_READ)
                 lease_read_failed(&p->l, now_ms);
         else
-                lease_write_done(&p->l, LEASE_FAILED, NULL, now_ms);
+                lease_write_done(&p->l, LEASE_FAILED, nullptr, now_ms);
         if (!p->f.applied && p->f.what != LEASE_READ && p->f.apply_ms != UINT64_MAX) {
                 request_drop(&p->late);
                 p->late = p->f;

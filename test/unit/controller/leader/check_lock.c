@@ -26,7 +26,7 @@ struct server {
         /* Percentage of Lease requests that are denied although the role allows them. */
         unsigned lease_denial_percent;
         bool denies_pods; /* The role does not allow listing Pods. */
-        const char *pods[N]; /* Names of the controller Pods; NULL for a Pod that does not exist. */
+        const char *pods[N]; /* Names of the controller Pods; nullptr for a Pod that does not exist. */
         struct rng rng;
         unsigned n_denied, n_state_writes;
 };
@@ -74,10 +74,10 @@ static void set_rv(struct server *s, cJSON *o)
 /* Applies a POST, PUT or merge patch to the object *@at. */
 static enum lease_result put(struct server *s, cJSON **at, const struct sim_request *f)
 {
-        cJSON *o = NULL, *annotations, *item;
+        cJSON *o = nullptr, *annotations, *item;
 
         ck_assert_int_eq(json_parse(&o, f->body, strlen(f->body)), 0);
-        if ((f->op.action == LEASE_CREATE) == (*at != NULL)) {
+        if ((f->op.action == LEASE_CREATE) == (*at != nullptr)) {
                 cJSON_Delete(o);
                 return *at ? LEASE_CONFLICT : LEASE_MISSING;
         }
@@ -114,7 +114,7 @@ static cJSON *list_of(const cJSON *o)
 
 static cJSON *list_of_pods(const struct server *s)
 {
-        cJSON *list = list_of(NULL);
+        cJSON *list = list_of(nullptr);
 
         for (int i = 0; i < N; i++) {
                 cJSON *pod, *meta;
@@ -154,7 +154,7 @@ static void apply(struct server *s, struct sim_request *f)
                 f->result = LEASE_DENIED;
                 s->n_denied++;
         } else if (f->op.target == LEADER_LOCK_ON_POOLS) {
-                f->json = list_of(NULL);
+                f->json = list_of(nullptr);
         } else if (f->op.target == LEADER_LOCK_ON_PODS) {
                 f->json = list_of_pods(s);
         } else if (f->op.target == LEADER_LOCK_ON_CONFSTATE && s->lacks_confstate_crd) {
@@ -162,12 +162,12 @@ static void apply(struct server *s, struct sim_request *f)
         } else if (f->op.action != LEASE_READ) {
                 f->result = put(s, at, f);
                 s->n_state_writes += f->op.target == LEADER_LOCK_ON_CONFSTATE;
-                f->json = f->result == LEASE_DONE ? cJSON_Duplicate(*at, true) : NULL;
+                f->json = f->result == LEASE_DONE ? cJSON_Duplicate(*at, true) : nullptr;
         } else if (f->op.target == LEADER_LOCK_ON_CONFSTATE) {
                 f->json = list_of(*at);
         } else {
                 f->result = *at ? LEASE_DONE : LEASE_MISSING;
-                f->json = *at ? cJSON_Duplicate(*at, true) : NULL;
+                f->json = *at ? cJSON_Duplicate(*at, true) : nullptr;
         }
 }
 
@@ -177,7 +177,7 @@ static void modify_confstate(struct server *s, bool remove)
 {
         if (remove) {
                 cJSON_Delete(s->confstate);
-                s->confstate = NULL;
+                s->confstate = nullptr;
         } else if (s->confstate) {
                 set_rv(s, s->confstate);
         }
@@ -233,7 +233,7 @@ static void request_begin(struct sim *w, struct process *p)
                 leader_lock_format_body(&p->l, op, &body, "n", t, WALL_US + (int64_t)t * 1000);
         p->f = (struct sim_request){ .active = true,
                 .op = op,
-                .body = op.action == LEASE_READ ? NULL : buf_take(&body),
+                .body = op.action == LEASE_READ ? nullptr : buf_take(&body),
                 .apply_ms = rng_below(rng, 100) < w->fault_percent ? UINT64_MAX
                                                                    : t + rng_below(rng, slow ? 20000 : 50),
                 .timeout_ms = t + (op.action == LEASE_READ ? 3000 : 4500) };
@@ -251,7 +251,7 @@ static void request_end(struct process *p, uint64_t now_ms)
         if (!is_answered && p->f.timeout_ms > now_ms)
                 return;
         leader_lock_handle_result(&p->l, p->f.op, is_answered ? p->f.result : LEASE_FAILED,
-                is_answered ? p->f.json : NULL, now_ms);
+                is_answered ? p->f.json : nullptr, now_ms);
         if (!p->f.applied && p->f.body && p->f.apply_ms != UINT64_MAX) {
                 /* The write has timed out at the client but will still reach the server. */
                 request_drop(&p->late);
@@ -275,7 +275,7 @@ static void kill_process(struct sim *w, int i, uint64_t until_ms)
         request_drop(&w->p[i].f);
         w->p[i].down_until_ms = until_ms;
         if (until_ms == UINT64_MAX)
-                w->s.pods[i] = NULL;
+                w->s.pods[i] = nullptr;
 }
 
 static void process_step(struct sim *w, struct process *p)
@@ -564,7 +564,7 @@ TEST(wait_ends_with_the_other_pod, .rows = 2)
         w.s.pods[1] = "b";
         start(&w, 0, "a");
         ck_assert_uint_eq(run(&w, 0, 3000), UINT64_MAX);
-        w.s.pods[1] = _i ? "b" : NULL;
+        w.s.pods[1] = _i ? "b" : nullptr;
         ck_assert_uint_le(run(&w, 0, 60000), _i ? 10500 : 1500);
         sim_fini(&w);
 }

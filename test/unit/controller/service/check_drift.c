@@ -19,14 +19,14 @@ static uint64_t inputs_hash(const char *meta, const char *spec, const char *stat
 TEST(inputs_hash_ignores_controller_writes)
 {
         const char *lb = "'type':'LoadBalancer','clusterIPs':['10.96.0.1'],'ports':[{'port':80}]";
-        uint64_t h = inputs_hash("'annotations':{'metallb.io/x':'b'}", lb, NULL);
+        uint64_t h = inputs_hash("'annotations':{'metallb.io/x':'b'}", lb, nullptr);
 
         ck_assert(h ==
                 inputs_hash("'annotations':{'metallb.io/x':'b','metallb.io/ip-allocated-from-pool':'p'}", lb,
                         "'loadBalancer':{'ingress':[{'ip':'10.0.0.1'}]}"));
-        ck_assert(h != inputs_hash("'annotations':{'metallb.io/x':'c'}", lb, NULL));
-        ck_assert(h != inputs_hash("'annotations':{'metallb.io/x':'b'},'labels':{'a':'b'}", lb, NULL));
-        ck_assert(h != inputs_hash("'annotations':{'metallb.io/x':'b'}", "'type':'ClusterIP'", NULL));
+        ck_assert(h != inputs_hash("'annotations':{'metallb.io/x':'c'}", lb, nullptr));
+        ck_assert(h != inputs_hash("'annotations':{'metallb.io/x':'b'},'labels':{'a':'b'}", lb, nullptr));
+        ck_assert(h != inputs_hash("'annotations':{'metallb.io/x':'b'}", "'type':'ClusterIP'", nullptr));
 }
 
 #define HAS(ip) "'loadBalancer':{'ingress':[{'ip':'" ip "','ipMode':'VIP'}]}"
@@ -34,7 +34,7 @@ TEST(inputs_hash_ignores_controller_writes)
 
 struct attempt {
         const char *meta, *status; /* The stored Service. */
-        const char *ip; /* The IP to write, or NULL. */
+        const char *ip; /* The IP to write, or nullptr. */
         bool writes_pool;
 };
 
@@ -45,11 +45,11 @@ static struct drift_verdict attempt_write(struct drift_tracker *f, struct attemp
         const struct service_ingress in = { .ip = at.ip, .hostname = "", .ip_mode = "" };
         const struct plan p = { .ingress = &in,
                 .n_ingress = 1,
-                .ingress_differs = at.ip != NULL,
+                .ingress_differs = at.ip != nullptr,
                 .pool = "p",
                 .pool_differs = at.writes_pool };
-        struct object *o =
-                object_make(service_decode, &(struct object_text){ "d", "x", 1, at.meta, NULL, at.status });
+        struct object *o = object_make(
+                service_decode, &(struct object_text){ "d", "x", 1, at.meta, nullptr, at.status });
         struct drift_write w = drift_describe_write(service_of(o), &p, &keep);
         struct drift_verdict verdict = drift_check_write(f, service_of(o), &w, *now_ms), again;
 
@@ -64,7 +64,7 @@ static struct drift_verdict attempt_write(struct drift_tracker *f, struct attemp
 }
 
 static const struct attempt restore_ip = { POOL, HAS("10.0.0.9"), "10.0.0.1", false },
-                            restore_pool = { NULL, HAS("10.0.0.1"), NULL, true };
+                            restore_pool = { nullptr, HAS("10.0.0.1"), nullptr, true };
 
 /* Repeats a write that is always reverted, and checks its backoff from the start. */
 static void assert_backs_off(
@@ -83,8 +83,8 @@ static void assert_backs_off(
 
 TEST(own_changes_are_not_reverts)
 {
-        const struct attempt there = { NULL, HAS("10.0.0.1"), "10.0.0.2", false },
-                             back = { NULL, HAS("10.0.0.2"), "10.0.0.1", false };
+        const struct attempt there = { nullptr, HAS("10.0.0.1"), "10.0.0.2", false },
+                             back = { nullptr, HAS("10.0.0.2"), "10.0.0.1", false };
         struct drift_tracker f = { 0 };
         uint64_t now_ms = 1000;
 
@@ -103,7 +103,8 @@ TEST(each_part_has_its_own_backoff)
 
         assert_backs_off(&f, restore_pool, DRIFT_CONFLICT_ANNOTATION, &now_ms);
         ck_assert_uint_eq(
-                attempt_write(&f, (struct attempt){ NULL, NULL, "10.0.0.2", true }, &now_ms).wait_ms, 0);
+                attempt_write(&f, (struct attempt){ nullptr, nullptr, "10.0.0.2", true }, &now_ms).wait_ms,
+                0);
         ck_assert_uint_gt(attempt_write(&f, restore_pool, &now_ms).wait_ms, 40000);
         assert_backs_off(&f, restore_ip, DRIFT_CONFLICT_INGRESS, &now_ms);
 }
@@ -115,7 +116,7 @@ TEST(alternating_content_backs_off)
         uint64_t now_ms = 1000;
 
         for (int i = 0; i < 10; i++) {
-                const struct attempt at = { NULL, NULL, i % 2 ? "10.0.0.1" : "10.0.0.2", false };
+                const struct attempt at = { nullptr, nullptr, i % 2 ? "10.0.0.1" : "10.0.0.2", false };
 
                 ck_assert_int_eq(attempt_write(&f, at, &now_ms).wait_ms > 0, i >= 5);
         }
@@ -153,9 +154,9 @@ TEST(six_edits_in_one_minute_are_frequent, .first_row = 5, .rows = 7)
                 now_ms += i == 40 ? 60000 : 0;
                 n_edits += i % 40 < _i;
                 (void)snprintf(ip, sizeof(ip), "10.0.0.%d", i);
-                n_reports +=
-                        attempt_write(&f, (struct attempt){ labels[n_edits % 2], NULL, ip, false }, &now_ms)
-                                .new_conflict == DRIFT_CONFLICT_REQUEST;
+                n_reports += attempt_write(
+                                     &f, (struct attempt){ labels[n_edits % 2], nullptr, ip, false }, &now_ms)
+                                     .new_conflict == DRIFT_CONFLICT_REQUEST;
         }
         ck_assert_uint_eq(n_reports, _i == 6 ? 2 : 0);
 }

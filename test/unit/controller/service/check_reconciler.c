@@ -308,7 +308,7 @@ TEST(write_conflict_does_not_delay_user_edit)
         fake_cluster_set_mutator(s.api, wipe, &s);
         controller_fixture_start(&s);
         fake_run_for(&s.loop, 80000);
-        fake_cluster_set_mutator(s.api, NULL, NULL);
+        fake_cluster_set_mutator(s.api, nullptr, nullptr);
         fake_run_for(&s.loop, 1000);
         ck_assert_str_eq(service_ip(&s, "s0"), ""); /* The next write is at least half a minute away. */
         fake_cluster_put(s.api, "services",
@@ -329,8 +329,9 @@ static void write_node(void *ctx, const char *resource, cJSON *object)
                 cJSON_AddItemToObject(cJSON_GetObjectItem(object, "status"), "loadBalancer",
                         cJSON_Parse("{\"ingress\":[{\"ip\":\"10.0.0.1\"}]}"));
         } else if (strcmp(json_str_at(object, "reason", ""), "StatusConflict") == 0) {
-                s->want += strstr(json_str_at(object, "message", ""),
-                                   "10.0.0.1 was written by another client, probably k3s ServiceLB") != NULL;
+                s->want +=
+                        strstr(json_str_at(object, "message", ""),
+                                "10.0.0.1 was written by another client, probably k3s ServiceLB") != nullptr;
         }
 }
 
@@ -404,7 +405,7 @@ TEST(pool_rename_by_create_then_delete_keeps_ip, .rows = 2)
         controller_fixture_put_pool(&s, old, "10.0.0.8/31");
         controller_fixture_start(&s);
         controller_fixture_wait_idle(&s);
-        fake_cluster_set_mutator(s.api, assert_ip_unchanged, NULL);
+        fake_cluster_set_mutator(s.api, assert_ip_unchanged, nullptr);
         controller_fixture_put_pool(&s, "new", "10.0.0.8/31");
         fake_run_for(&s.loop, 10000);
         controller_fixture_restart(&s);
@@ -458,7 +459,7 @@ TEST(ip_stuck_in_status_is_not_reused, .rows = 4)
         ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.10");
         ck_assert_str_eq(service_ip(&s, "s1"), "");
         ck_assert_msg(strstr(controller_fixture_allocation_message(&s, "s1"),
-                              "10.0.0.10 is still in the status of Service d/s0") != NULL,
+                              "10.0.0.10 is still in the status of Service d/s0") != nullptr,
                 "s1: %s", controller_fixture_allocation_message(&s, "s1"));
         s.faults_left = 0;
         if (is_deleted)
@@ -497,7 +498,7 @@ TEST(exports_controller_runtime_metrics)
         fake_run_for(&s.loop, 1500);
         metrics_print(s.m, &text);
         for (size_t i = 0; i < ARRAY_LEN(lines); i++)
-                ck_assert_msg(strstr(buf_str(&text), lines[i]) != NULL, "%s", lines[i]);
+                ck_assert_msg(strstr(buf_str(&text), lines[i]) != nullptr, "%s", lines[i]);
         controller_fixture_fini(&s);
 }
 
@@ -551,7 +552,7 @@ TEST(write_undone_by_policy_releases_nothing)
         ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.11");
         ck_assert_str_eq(service_ip(&s, "s1"), "");
         ck_assert_uint_eq(s.reverts, 1);
-        fake_cluster_set_mutator(s.api, NULL, NULL);
+        fake_cluster_set_mutator(s.api, nullptr, nullptr);
         fake_run_for(&s.loop, 400000);
         ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.10");
         ck_assert_str_eq(service_ip(&s, "s1"), "10.0.0.11");
@@ -595,7 +596,7 @@ TEST(status_changed_twice_is_restored)
 /* After the controller's writes were rejected for a long time, another client corrects the status. */
 TEST(backoff_resets_once_status_is_correct)
 {
-        CLEANUP(freep) char *correct = NULL;
+        CLEANUP(freep) char *correct = nullptr;
         struct controller_fixture s;
 
         start_with_assigned_s0(&s, "10.0.0.8/29");

@@ -17,7 +17,7 @@ static void put_report(struct controller_fixture *s, bool has_conflict)
         if (has_conflict)
                 buf_addf(&report,
                         "{\"ip\":\"10.0.0.10\",\"s\":\"conflict\",\"mac\":\"02:00:00:00:00:01\",\"since\":%lld,\"first\":true}",
-                        (long long)time(NULL));
+                        (long long)time(nullptr));
         buf_adds(&report, "]}");
         buf_adds(&b,
                 "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"speaker-n1\",\"annotations\":{\"metallb.io/node-report\":");

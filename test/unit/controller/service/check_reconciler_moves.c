@@ -16,7 +16,7 @@ static void put(struct controller_fixture *s, const char *name, const char *anno
         const char *spec)
 {
         const cJSON *status = json_at(fake_cluster_get(s->api, "services", "d", name), "status");
-        char *kept = status ? cJSON_PrintUnformatted(status) : NULL, text[2048];
+        char *kept = status ? cJSON_PrintUnformatted(status) : nullptr, text[2048];
 
         (void)snprintf(text, sizeof(text),
                 "{\"metadata\":{\"name\":\"%s\",\"namespace\":\"d\",\"creationTimestamp\":\"2023-11-14T22:13:24Z\","
@@ -41,7 +41,7 @@ static double n_plans(const struct controller_fixture *s)
         metrics_print(s->m, &page);
         at = strstr(buf_str(&page), name);
         ck_assert_ptr_nonnull(at);
-        return strtod(at + strlen(name), NULL);
+        return strtod(at + strlen(name), nullptr);
 }
 
 /* s0 requests the address of s1, and then s1 requests the address of s0. */
@@ -202,7 +202,7 @@ static void count_assigned_11(void *ctx, const char *resource, cJSON *object)
         struct controller_fixture *s = ctx;
 
         if (strcmp(resource, "events") == 0)
-                s->want += strstr(json_str_at(object, "message", ""), "10.0.0.11") != NULL;
+                s->want += strstr(json_str_at(object, "message", ""), "10.0.0.11") != nullptr;
 }
 
 /* The Service requests another address, the write is rejected, and the Service requests its old address
@@ -240,7 +240,7 @@ static int inject_late_write(void *ctx, const struct fake_cluster_request *q)
                 return FAKE_CLUSTER_NONE;
         s->faults_left = 0;
         has_request =
-                json_at(fake_cluster_get(s->api, "services", "d", "s0"), "metadata.annotations") != NULL;
+                json_at(fake_cluster_get(s->api, "services", "d", "s0"), "metadata.annotations") != nullptr;
         controller_fixture_put_service(s, "s0", "LoadBalancer", status);
         if (has_request)
                 put_requesting_ip(s, "s0", "10.0.0.12"); /* This keeps the status. */

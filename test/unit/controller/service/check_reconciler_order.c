@@ -56,7 +56,7 @@ static void start_with_backlog(struct controller_fixture *s)
         controller_fixture_start(s);
         fake_run_for(&s->loop, 70000);
         ck_assert_uint_eq(count_without_advertisement(s), 0);
-        fake_cluster_set_fault(s->api, delay_service_writes, NULL);
+        fake_cluster_set_fault(s->api, delay_service_writes, nullptr);
         fake_cluster_delete(s->api, "l2advertisements", "lb", "a");
         fake_run_for(&s->loop, 3000);
         answer_writes(s, 1);
@@ -66,7 +66,7 @@ static void start_with_backlog(struct controller_fixture *s)
 
 static void finish_backlog(struct controller_fixture *s, unsigned n_left)
 {
-        fake_cluster_set_fault(s->api, NULL, NULL);
+        fake_cluster_set_fault(s->api, nullptr, nullptr);
         answer_writes(s, 1);
         controller_fixture_wait_idle(s);
         ck_assert_uint_eq(count_without_advertisement(s), n_left);
@@ -128,7 +128,7 @@ static unsigned long read_counter(const struct controller_fixture *s, const char
         metrics_print(s->m, &text);
         line = strstr(buf_str(&text), line_start);
         ck_assert_ptr_nonnull(line);
-        return strtoul(line + strcspn(line, " "), NULL, 10);
+        return strtoul(line + strcspn(line, " "), nullptr, 10);
 }
 
 TEST(only_queued_service_is_planned_once)

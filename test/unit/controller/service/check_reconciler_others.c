@@ -29,7 +29,7 @@ static cJSON *parse_ingress(const char *json)
 static void set_ingress(struct controller_fixture *s, const char *json)
 {
         CLEANUP(json_deletep) cJSON *o = cJSON_Duplicate(service(s), true);
-        CLEANUP(freep) char *text = NULL;
+        CLEANUP(freep) char *text = nullptr;
         cJSON *status = cJSON_GetObjectItem(o, "status");
 
         cJSON_DeleteItemFromObject(status, "loadBalancer");
@@ -110,7 +110,7 @@ TEST(later_takeover_leaves_only_the_ip, .rows = ARRAY_LEN(leftovers))
 
 struct rival {
         struct controller_fixture s;
-        void (*undo)(cJSON *service); /* NULL: the client has stopped. */
+        void (*undo)(cJSON *service); /* nullptr: the client has stopped. */
         bool is_webhook; /* The write is changed before it is stored, so it may change nothing. */
         unsigned n_writes, n_warnings;
         char warning[512];
@@ -228,7 +228,7 @@ TEST(backoff_delays_only_what_is_undone, .rows = ARRAY_LEN(rivals))
         r.n_writes = 0;
         fake_run_for(&r.s.loop, 300000);
         ck_assert_uint_le(r.n_writes, 9);
-        r.undo = NULL;
+        r.undo = nullptr;
         fake_run_for(&r.s.loop, 60000);
         ck_assert_ptr_nonnull(
                 cJSON_GetObjectItem(json_at(service(&r.s), "metadata.annotations"), PLAN_POOL_ANNOTATION));

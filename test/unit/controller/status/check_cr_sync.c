@@ -28,7 +28,7 @@ struct fixture {
         struct cr_sync *sync;
         struct events *events;
         int write_fault; /* The fault that the API server injects into every write; 0 for none. */
-        const char *fault_name; /* Limits the fault to the object with this name; NULL for all objects. */
+        const char *fault_name; /* Limits the fault to the object with this name; nullptr for all objects. */
         int64_t desired; /* The desired status.assignedIPv4. */
         unsigned expected_writes; /* The number of writes that has_written() waits for. */
         unsigned n_closed;
@@ -123,12 +123,12 @@ static void fixture_open(struct fixture *w, unsigned retry_ms)
         w->api = fake_cluster_new(&w->loop);
         fake_cluster_set_fault(w->api, inject_fault, w);
         put(w, 0);
-        w->k = connect_kube(&w->loop, fake_cluster_url(w->api), NULL, NULL);
+        w->k = connect_kube(&w->loop, fake_cluster_url(w->api), nullptr, nullptr);
         w->writer = writer_new(w->k, &writer_conf);
         ck_assert_int_eq(informer_new(&w->pools, w->k, &pools), 0);
         sync_conf.kube = w->k;
         sync_conf.writer = w->writer;
-        w->events = events_new(w->k, "metallb-controller", "h", NULL);
+        w->events = events_new(w->k, "metallb-controller", "h", nullptr);
         sync_conf.events = w->events;
         w->sync = cr_sync_new(&sync_conf);
         ck_assert(fake_run_until(&w->loop, is_synced, w));

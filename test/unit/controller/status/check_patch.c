@@ -12,11 +12,11 @@
 
 #define OLD_ANNOTATION "the annotation of the old prefix goes"
 
-static const struct service_ingress single_ingress[] = { { "10.0.0.1", "", "", NULL } };
+static const struct service_ingress single_ingress[] = { { "10.0.0.1", "", "", nullptr } };
 static const struct service_ingress full_ingress[] = {
-        { "10.0.0.1", "", "VIP", NULL },
+        { "10.0.0.1", "", "VIP", nullptr },
         { "fd00::1", "a.example", "Proxy", "[{\"port\":80,\"protocol\":\"TCP\"}]" },
-        { "", "only.example", "", NULL },
+        { "", "only.example", "", nullptr },
 };
 static const struct plan_condition allocated_condition = { "True", "Allocated", "10.4.11.0 from pool \"p\"" };
 static const struct plan_condition pool_full_condition = { "False", "PoolFull", "a\\b" };
@@ -24,7 +24,7 @@ static const struct plan_condition pool_full_condition = { "False", "PoolFull", 
 static const struct {
         const char *name;
         struct plan plan;
-        const char *old_status; /* Status of the Service's existing condition; NULL if it has none. */
+        const char *old_status; /* Status of the Service's existing condition; nullptr if it has none. */
         const char *want;
 } service_cases[] = {
         { "all three",
@@ -35,7 +35,7 @@ static const struct {
                         .n_ingress = 1,
                         .pool = "p",
                         .condition = &allocated_condition },
-                NULL,
+                nullptr,
                 "{\"metadata\":{\"resourceVersion\":\"77\",\"annotations\":{\"metallb.io/ip-allocated-from-pool\":\"p\"}},"
                 "\"status\":{\"loadBalancer\":{\"ingress\":[{\"ip\":\"10.0.0.1\"}]},\"conditions\":[{\"type\":"
                 "\"metallb.io/IPAllocated\",\"status\":\"True\",\"reason\":\"Allocated\",\"message\":"
@@ -45,17 +45,17 @@ static const struct {
                 "\"status\":{\"loadBalancer\":{\"ingress\":null},\"conditions\":[{\"$patch\":\"delete\",\"type\":"
                 "\"metallb.io/IPAllocated\"}]}}" },
         { "addresses with all their fields",
-                { .ingress_differs = true, .ingress = full_ingress, .n_ingress = 3 }, NULL,
+                { .ingress_differs = true, .ingress = full_ingress, .n_ingress = 3 }, nullptr,
                 "{\"metadata\":{\"resourceVersion\":\"77\"},\"status\":{\"loadBalancer\":{\"ingress\":["
                 "{\"ip\":\"10.0.0.1\",\"ipMode\":\"VIP\"},{\"ip\":\"fd00::1\",\"hostname\":\"a.example\",\"ipMode\":"
                 "\"Proxy\",\"ports\":[{\"port\":80,\"protocol\":\"TCP\"}]},{\"hostname\":\"only.example\"}]}}}" },
-        { "annotation alone", { .pool_differs = true, .pool = "a\"b" }, NULL,
+        { "annotation alone", { .pool_differs = true, .pool = "a\"b" }, nullptr,
                 "{\"metadata\":{\"resourceVersion\":\"77\",\"annotations\":{\"metallb.io/ip-allocated-from-pool\":"
                 "\"a\\\"b\"}}}" },
-        { OLD_ANNOTATION, { .pool_differs = true, .pool = "p" }, NULL,
+        { OLD_ANNOTATION, { .pool_differs = true, .pool = "p" }, nullptr,
                 "{\"metadata\":{\"resourceVersion\":\"77\",\"annotations\":{\"metallb.io/ip-allocated-from-pool\":"
                 "\"p\",\"metallb.universe.tf/ip-allocated-from-pool\":null}}}" },
-        { "former IPs", { .former_ips_differ = true, .former_ips = "x" }, NULL,
+        { "former IPs", { .former_ips_differ = true, .former_ips = "x" }, nullptr,
                 "{\"metadata\":{\"resourceVersion\":\"77\"},\"status\":{\"conditions\":[{\"type\":"
                 "\"metallb.io/FormerIPs\",\"status\":\"True\",\"reason\":\"Remembered\",\"message\":\"x\","
                 "\"lastTransitionTime\":\"2025-11-22T01:46:40Z\"}]}}" },
@@ -80,7 +80,7 @@ static const struct {
 TEST(builds_service_patches, .rows = ARRAY_LEN(service_cases))
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        CLEANUP(json_deletep) cJSON *parsed = NULL;
+        CLEANUP(json_deletep) cJSON *parsed = nullptr;
         struct condition old = { PLAN_CONDITION, service_cases[_i].old_status, "R", "m", 0, 1000000000 };
         struct kv old_annotation = { PLAN_OLD_POOL_ANNOTATION, "q" };
         bool has_old_annotation = strcmp(service_cases[_i].name, OLD_ANNOTATION) == 0;
@@ -90,7 +90,7 @@ TEST(builds_service_patches, .rows = ARRAY_LEN(service_cases))
                 .conditions = { &old, service_cases[_i].old_status ? 1 : 0 }
         };
 
-        patch_service(&out, &s, &service_cases[_i].plan, NULL, NOW_S);
+        patch_service(&out, &s, &service_cases[_i].plan, nullptr, NOW_S);
         ck_assert_msg(strcmp(buf_str(&out), service_cases[_i].want) == 0, "%s:\n%s\n%s",
                 service_cases[_i].name, buf_str(&out), service_cases[_i].want);
         ck_assert_int_eq(json_parse(&parsed, out.p, out.len), 0);
@@ -98,19 +98,19 @@ TEST(builds_service_patches, .rows = ARRAY_LEN(service_cases))
 
 static const struct {
         struct patch_announced w;
-        const char *old_status; /* Status of the existing Announced condition; NULL if there is none. */
+        const char *old_status; /* Status of the existing Announced condition; nullptr if there is none. */
         bool with_plan; /* The same patch also changes the IPAllocated condition. */
-        const char *want; /* The expected conditions array; NULL if the patch must have none. */
+        const char *want; /* The expected conditions array; nullptr if the patch must have none. */
 } announced_cases[] = {
-        { { PATCH_KEEP, false, "", "", PATCH_KEEP, NULL }, "True", false, NULL },
-        { { PATCH_REMOVE, false, "", "", PATCH_KEEP, NULL }, NULL, false, NULL },
-        { { PATCH_REMOVE, false, "", "", PATCH_KEEP, NULL }, "True", false,
+        { { PATCH_KEEP, false, "", "", PATCH_KEEP, nullptr }, "True", false, nullptr },
+        { { PATCH_REMOVE, false, "", "", PATCH_KEEP, nullptr }, nullptr, false, nullptr },
+        { { PATCH_REMOVE, false, "", "", PATCH_KEEP, nullptr }, "True", false,
                 "[{\"$patch\":\"delete\",\"type\":\"metallb.io/Announced\"}]" },
-        { { PATCH_SET, true, "R", "m", PATCH_KEEP, NULL }, "True", false, NULL },
-        { { PATCH_SET, true, "R", "other", PATCH_KEEP, NULL }, "True", false,
+        { { PATCH_SET, true, "R", "m", PATCH_KEEP, nullptr }, "True", false, nullptr },
+        { { PATCH_SET, true, "R", "other", PATCH_KEEP, nullptr }, "True", false,
                 "[{\"type\":\"metallb.io/Announced\",\"status\":\"True\",\"reason\":\"R\",\"message\":\"other\","
                 "\"lastTransitionTime\":\"2001-09-09T01:46:40Z\"}]" },
-        { { PATCH_SET, false, "R", "m", PATCH_KEEP, NULL }, "True", true,
+        { { PATCH_SET, false, "R", "m", PATCH_KEEP, nullptr }, "True", true,
                 "[{\"$patch\":\"delete\",\"type\":\"metallb.io/IPAllocated\"},{\"type\":\"metallb.io/Announced\","
                 "\"status\":\"False\",\"reason\":\"R\",\"message\":\"m\",\"lastTransitionTime\":"
                 "\"2025-11-22T01:46:40Z\"}]" },
@@ -126,7 +126,7 @@ TEST(builds_announced_condition_patches, .rows = ARRAY_LEN(announced_cases))
         const struct plan p = { .condition_differs = announced_cases[_i].with_plan };
 
         ck_assert_int_eq(
-                patch_announced_differs(&s, &announced_cases[_i].w), announced_cases[_i].want != NULL);
+                patch_announced_differs(&s, &announced_cases[_i].w), announced_cases[_i].want != nullptr);
         buf_adds(&want, "{\"metadata\":{\"resourceVersion\":\"77\"}");
         if (announced_cases[_i].want)
                 buf_addf(&want, ",\"status\":{\"conditions\":%s}", announced_cases[_i].want);
@@ -299,8 +299,8 @@ static const struct {
 
 static int apply(const char *object, const char *patch, bool strategic, char **ret)
 {
-        CLEANUP(json_deletep) cJSON *o = NULL;
-        CLEANUP(json_deletep) cJSON *p = NULL;
+        CLEANUP(json_deletep) cJSON *o = nullptr;
+        CLEANUP(json_deletep) cJSON *p = nullptr;
         int r;
 
         ck_assert_int_eq(json_parse(&o, object, strlen(object)), 0);
@@ -313,7 +313,7 @@ static int apply(const char *object, const char *patch, bool strategic, char **r
 
 TEST(applies_patches, .rows = ARRAY_LEN(apply_cases))
 {
-        CLEANUP(freep) char *text = NULL;
+        CLEANUP(freep) char *text = nullptr;
 
         ck_assert_int_eq(
                 apply(apply_cases[_i].object, apply_cases[_i].patch, apply_cases[_i].strategic, &text), 0);
@@ -322,7 +322,7 @@ TEST(applies_patches, .rows = ARRAY_LEN(apply_cases))
 
 TEST(rejects_non_object_target)
 {
-        CLEANUP(freep) char *text = NULL;
+        CLEANUP(freep) char *text = nullptr;
 
         ck_assert_int_eq(apply("[1]", "{\"a\":1}", false, &text), ERR_MALFORMED);
 }

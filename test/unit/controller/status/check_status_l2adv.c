@@ -221,7 +221,7 @@ TEST(conditions_follow_interface_changes)
 static void on_release_timer(uv_timer_t *t)
 {
         fake_cluster_release(((struct controller_fixture *)t->data)->api);
-        uv_close((uv_handle_t *)t, NULL);
+        uv_close((uv_handle_t *)t, nullptr);
 }
 
 /* A restarted controller has to read the speakers' reports again. The existing conditions must not change
@@ -387,7 +387,7 @@ TEST(pools_work_when_l2advs_are_unreadable, .rows = 2)
         o = fake_cluster_get(s.api, "ipaddresspools", "lb", "one");
         ck_assert_str_eq(condition_field(o, "metallb.io/Valid", "status"), "True");
         ck_assert_str_eq(condition_field(o, "metallb.io/Advertised", "status"), "");
-        ck_assert(manager_is_ready(s.r, NULL));
+        ck_assert(manager_is_ready(s.r, nullptr));
         put_l2adv(&s, "a", "{}");
         s.faults_left = _i == 0 ? 0 : 1000; /* In case 0, the permission is now granted. */
         if (_i == 0) {

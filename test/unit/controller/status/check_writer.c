@@ -125,7 +125,7 @@ static void put_service(struct fixture *s, const char *name)
 
 static struct writer_job *send_rv(struct fixture *s, const char *name, const char *rv)
 {
-        struct writer_job *job = NULL;
+        struct writer_job *job = nullptr;
         char body[256];
         struct writer_call call = { .group = "",
                 .version = "v1",
@@ -184,28 +184,30 @@ static bool is_written(const struct fixture *s, const char *name)
 static const struct {
         const char *name;
         const char *object; /* Name of the Service that exists. The job always targets "a". */
-        const char *rv; /* The job's resourceVersion; NULL for the current one. */
+        const char *rv; /* The job's resourceVersion; nullptr for the current one. */
         int fault, n_faults;
         const char *fault_method;
         enum writer_result want;
         bool written;
         unsigned patches, puts;
 } result_cases[] = {
-        { "plain", "a", NULL, 0, 0, NULL, WRITER_DONE, true, 1, 0 },
-        { "stale", "a", "1", 0, 0, NULL, WRITER_CONFLICT, false, 1, 0 },
-        { "not there", "b", "1", 0, 0, NULL, WRITER_NOT_FOUND, false, 1, 0 },
-        { "refused", "a", NULL, 422, 9, NULL, WRITER_REJECTED, false, 1, 0 },
-        { "busy twice", "a", NULL, 503, 2, NULL, WRITER_DONE, true, 3, 0 },
-        { "too many requests", "a", NULL, 429, 1, NULL, WRITER_DONE, true, 2, 0 },
-        { "an admission webhook is down", "a", NULL, 500, 1, NULL, WRITER_DONE, true, 2, 0 },
-        { "token ran out", "a", NULL, 401, 1, NULL, WRITER_DONE, true, 2, 0 },
-        { "cut", "a", NULL, FAKE_CLUSTER_RESET, 2, NULL, WRITER_DONE, true, 3, 0 },
-        { "carried out, but the answer was lost", "a", NULL, FAKE_CLUSTER_LOSE_RESPONSE, 1, "PATCH",
+        { "plain", "a", nullptr, 0, 0, nullptr, WRITER_DONE, true, 1, 0 },
+        { "stale", "a", "1", 0, 0, nullptr, WRITER_CONFLICT, false, 1, 0 },
+        { "not there", "b", "1", 0, 0, nullptr, WRITER_NOT_FOUND, false, 1, 0 },
+        { "refused", "a", nullptr, 422, 9, nullptr, WRITER_REJECTED, false, 1, 0 },
+        { "busy twice", "a", nullptr, 503, 2, nullptr, WRITER_DONE, true, 3, 0 },
+        { "too many requests", "a", nullptr, 429, 1, nullptr, WRITER_DONE, true, 2, 0 },
+        { "an admission webhook is down", "a", nullptr, 500, 1, nullptr, WRITER_DONE, true, 2, 0 },
+        { "token ran out", "a", nullptr, 401, 1, nullptr, WRITER_DONE, true, 2, 0 },
+        { "cut", "a", nullptr, FAKE_CLUSTER_RESET, 2, nullptr, WRITER_DONE, true, 3, 0 },
+        { "carried out, but the answer was lost", "a", nullptr, FAKE_CLUSTER_LOSE_RESPONSE, 1, "PATCH",
                 WRITER_CONFLICT, true, 2, 0 },
-        { "no right to patch", "a", NULL, 403, 1, "PATCH", WRITER_DONE, true, 1, 1 },
-        { "no right at all", "a", NULL, 403, 9, NULL, WRITER_REJECTED, false, 1, 0 },
-        { "a webhook denies it", "a", NULL, FAKE_CLUSTER_WEBHOOK_403, 1, NULL, WRITER_REJECTED, false, 1, 0 },
-        { "a policy denies it", "a", NULL, FAKE_CLUSTER_POLICY_403, 1, NULL, WRITER_REJECTED, false, 1, 0 },
+        { "no right to patch", "a", nullptr, 403, 1, "PATCH", WRITER_DONE, true, 1, 1 },
+        { "no right at all", "a", nullptr, 403, 9, nullptr, WRITER_REJECTED, false, 1, 0 },
+        { "a webhook denies it", "a", nullptr, FAKE_CLUSTER_WEBHOOK_403, 1, nullptr, WRITER_REJECTED, false,
+                1, 0 },
+        { "a policy denies it", "a", nullptr, FAKE_CLUSTER_POLICY_403, 1, nullptr, WRITER_REJECTED, false, 1,
+                0 },
         { "no right to patch, stale", "a", "1", 403, 1, "PATCH", WRITER_CONFLICT, false, 1, 0 },
         { "no right to patch, and gone", "b", "1", 403, 1, "PATCH", WRITER_NOT_FOUND, false, 1, 0 },
 };
@@ -255,8 +257,8 @@ TEST(put_fallback_preserves_other_fields)
         s.n_responses = 0;
         (void)send_job(&s, "a"); /* This job uses PUT without trying PATCH first. */
         ck_assert(fake_run_until(&s.loop, any_job_done, &s));
-        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", NULL), 1);
-        ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", NULL), 2);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", nullptr), 1);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", nullptr), 2);
         fixture_fini(&s);
 }
 
@@ -277,8 +279,8 @@ TEST(denial_of_all_verbs_does_not_enable_put)
         (void)send_job(&s, "a");
         ck_assert(fake_run_until(&s.loop, any_job_done, &s));
         ck_assert_uint_eq(s.n[WRITER_DONE], 1);
-        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", NULL), 2);
-        ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", NULL), 0);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", nullptr), 2);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", nullptr), 0);
         fixture_fini(&s);
 }
 
@@ -302,8 +304,8 @@ TEST(patch_resumes_after_transient_denial)
         write_again(&s, "a");
         fake_run_for(&s.loop, 6000);
         write_again(&s, "b");
-        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", NULL), 2);
-        ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", NULL), 1);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", nullptr), 2);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", nullptr), 1);
         fixture_fini(&s);
 }
 
@@ -320,13 +322,13 @@ TEST(denied_patch_is_retried_rarely)
                 write_again(&s, "a");
                 fake_run_for(&s.loop, 1000);
         }
-        patches = fake_cluster_requests(s.api, "PATCH", NULL);
+        patches = fake_cluster_requests(s.api, "PATCH", nullptr);
         ck_assert_uint_le(patches, 8);
         for (int i = 0; i < 50; i++) {
                 write_again(&s, "a");
                 fake_run_for(&s.loop, 10000);
         }
-        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", NULL), patches);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", nullptr), patches);
         fixture_fini(&s);
 }
 
@@ -340,7 +342,7 @@ TEST(denial_of_one_object_does_not_affect_others)
         struct fixture s;
 
         fixture_init(&s);
-        fake_cluster_set_fault(s.api, deny_bad, NULL);
+        fake_cluster_set_fault(s.api, deny_bad, nullptr);
         put_service(&s, "bad");
         (void)send_job(&s, "bad");
         for (int i = 1; i < JOBS; i++) {
@@ -353,8 +355,8 @@ TEST(denial_of_one_object_does_not_affect_others)
         ck_assert(fake_run_until(&s.loop, all_jobs_done, &s));
         ck_assert_uint_eq(s.n[WRITER_DONE], JOBS - 1);
         ck_assert_uint_eq(s.n[WRITER_REJECTED], 1);
-        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", NULL), JOBS);
-        ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", NULL), 1);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", nullptr), JOBS);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", nullptr), 1);
         fixture_fini(&s);
 }
 
@@ -372,7 +374,7 @@ static bool sixteen_in_flight(void *ctx)
 {
         const struct fixture *s = ctx;
 
-        return fake_cluster_requests(s->api, "PATCH", NULL) >= 17;
+        return fake_cluster_requests(s->api, "PATCH", nullptr) >= 17;
 }
 
 static void init_with_delayed_responses(struct fixture *s)
@@ -399,7 +401,7 @@ TEST(limits_requests_in_flight)
         ck_assert_uint_eq(s.n_responses, 0); /* No callback runs inside writer_send(). */
         ck_assert(fake_run_until(&s.loop, sixteen_in_flight, &s));
         fake_run_for(&s.loop, 100);
-        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", NULL), 17);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", nullptr), 17);
         s.faults_left = 0;
         fake_cluster_release(s.api);
         ck_assert(fake_run_until(&s.loop, all_jobs_done, &s));
@@ -475,7 +477,7 @@ TEST(nothing_is_sent_while_may_send_is_false)
         s.may_send = false;
         (void)send_job(&s, "a");
         fake_run_for(&s.loop, 300);
-        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", NULL), 0);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", nullptr), 0);
         s.may_send = true;
         ck_assert(fake_run_until(&s.loop, any_job_done, &s));
         ck_assert_uint_eq(s.n[WRITER_DONE], 1);
@@ -492,12 +494,12 @@ TEST(in_flight_job_cannot_be_dropped)
         job = send_job(&s, "a");
         ck_assert(writer_drop(s.w, job));
         fake_run_for(&s.loop, 50);
-        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", NULL), 0);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", nullptr), 0);
         s.fault = FAKE_CLUSTER_DELAY_RESPONSE;
         s.faults_left = 1;
         job = send_job(&s, "a");
         fake_run_for(&s.loop, 100);
-        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", NULL), 1);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", nullptr), 1);
         ck_assert(!writer_drop(s.w, job));
         fake_cluster_release(s.api);
         ck_assert(fake_run_until(&s.loop, any_job_done, &s));
@@ -544,7 +546,7 @@ TEST(stop_prevents_the_put_fallback)
         fake_cluster_set_fault(s.api, stop_and_deny, &s);
         (void)send_job(&s, "s0");
         fake_run_for(&s.loop, 1000);
-        ck_assert_uint_eq(fake_cluster_requests(s.api, NULL, NULL), 1);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, nullptr, nullptr), 1);
         ck_assert_uint_eq(s.n[WRITER_CANCELED], 1);
         fixture_fini(&s);
 }

@@ -55,7 +55,7 @@ TEST(closes_with_request_in_flight, .first_row = 1, .rows = N_REQUESTS + 1)
         ck_assert_int_eq(log_set_level("none"), 0);
         ck_assert_int_eq(uv_loop_init(&f.loop), 0);
         f.api = fake_http_new(&f.loop, on_request, &f);
-        f.k = connect_kube(&f.loop, fake_http_url(f.api), NULL, NULL);
+        f.k = connect_kube(&f.loop, fake_http_url(f.api), nullptr, nullptr);
         conf.kube = f.k;
         f.task = memberlist_secret_new(&conf);
 

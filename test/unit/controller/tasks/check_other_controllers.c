@@ -47,7 +47,7 @@ static void setup(struct fixture *r, unsigned denials)
                 "{\"metadata\":{\"namespace\":\"theirs\",\"name\":\"c\",\"labels\":{\"app.kubernetes.io/name\":\"metallb\","
                 "\"app.kubernetes.io/component\":\"controller\"}},\"status\":{\"phase\":\"Running\"}}");
         r->m = metrics_new();
-        r->k = connect_kube(&r->loop, fake_cluster_url(r->api), NULL, r->m);
+        r->k = connect_kube(&r->loop, fake_cluster_url(r->api), nullptr, r->m);
         r->events = events_new(r->k, "metallb-controller", "h", r->m);
         task_conf.kube = r->k;
         task_conf.events = r->events;

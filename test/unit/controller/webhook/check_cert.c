@@ -48,7 +48,7 @@ static int run_command(const char *command)
 
         while (remaining && n < ARRAY_LEN(argv) - 1)
                 argv[n++] = strsep(&remaining, " ");
-        argv[n] = NULL;
+        argv[n] = nullptr;
         pid = fork();
         if (pid == 0) {
                 if (freopen("/dev/null", "w", stdout) && freopen("/dev/null", "w", stderr))
@@ -145,7 +145,7 @@ TEST(invalid_sets_require_renewal)
         struct cert_params other_params = params;
 
         other_params.dns = "other.svc";
-        ck_assert_int_eq(cert_generate(&other, NULL, CERT_RENEW_ALL, &other_params, 1), 0);
+        ck_assert_int_eq(cert_generate(&other, nullptr, CERT_RENEW_ALL, &other_params, 1), 0);
         {
                 const struct {
                         const char *name;
@@ -156,12 +156,13 @@ TEST(invalid_sets_require_renewal)
                         { "nothing", CERT_SET_INIT, CERT_RENEW_ALL, false },
                         { "empty texts", { empty, empty, empty, empty }, CERT_RENEW_ALL, false },
                         { "rubbish", { garbage, garbage, garbage, garbage }, CERT_RENEW_ALL, false },
-                        { "no CA key", { initial.ca_crt, NULL, initial.tls_crt, initial.tls_key },
+                        { "no CA key", { initial.ca_crt, nullptr, initial.tls_crt, initial.tls_key },
                                 CERT_RENEW_ALL, true },
                         { "other CA key", { initial.ca_crt, other.ca_key, initial.tls_crt, initial.tls_key },
                                 CERT_RENEW_ALL, true },
-                        { "no leaf", { initial.ca_crt, initial.ca_key, NULL, NULL }, CERT_RENEW_LEAF, false },
-                        { "no leaf key", { initial.ca_crt, initial.ca_key, initial.tls_crt, NULL },
+                        { "no leaf", { initial.ca_crt, initial.ca_key, nullptr, nullptr }, CERT_RENEW_LEAF,
+                                false },
+                        { "no leaf key", { initial.ca_crt, initial.ca_key, initial.tls_crt, nullptr },
                                 CERT_RENEW_LEAF, false },
                         { "other leaf key",
                                 { initial.ca_crt, initial.ca_key, initial.tls_crt, other.tls_key },
@@ -275,12 +276,12 @@ TEST(rejects_invalid_name_or_ca)
 {
         static const char *const names[] = { "", "a,IP:1.2.3.4", "a b", "a\nb", "*" };
         CLEANUP(cert_set_fini) struct cert_set s = CERT_SET_INIT;
-        struct cert_set bad = { (char[]){ "x" }, (char[]){ "y" }, NULL, NULL };
+        struct cert_set bad = { (char[]){ "x" }, (char[]){ "y" }, nullptr, nullptr };
         struct cert_params t = params;
 
         for (size_t i = 0; i < ARRAY_LEN(names); i++) {
                 t.dns = names[i];
-                ck_assert_int_eq(cert_generate(&s, NULL, CERT_RENEW_ALL, &t, 1), -EINVAL);
+                ck_assert_int_eq(cert_generate(&s, nullptr, CERT_RENEW_ALL, &t, 1), -EINVAL);
         }
         ck_assert_int_eq(cert_generate(&s, &bad, CERT_RENEW_LEAF, &params, 1), -EINVAL);
         ck_assert_ptr_null(s.ca_crt);
@@ -290,7 +291,7 @@ TEST(rejects_invalid_name_or_ca)
 
 static cJSON *parsed(const struct buf *b)
 {
-        cJSON *tree = NULL;
+        cJSON *tree = nullptr;
 
         ck_assert_msg(json_parse(&tree, b->p, b->len) == 0, "%s", b->p);
         return tree;
@@ -299,8 +300,8 @@ static cJSON *parsed(const struct buf *b)
 TEST(secret_round_trip)
 {
         CLEANUP(buf_fini) struct buf patch = BUF_INIT, create = BUF_INIT;
-        CLEANUP(object_freep) struct object *o = NULL;
-        CLEANUP(json_deletep) cJSON *p = NULL, *c = NULL;
+        CLEANUP(object_freep) struct object *o = nullptr;
+        CLEANUP(json_deletep) cJSON *p = nullptr, *c = nullptr;
         struct cert_set back;
 
         cert_objects_secret_body(&patch, "ns", "name", "77", &initial);
@@ -309,7 +310,7 @@ TEST(secret_round_trip)
         ck_assert_int_eq(cJSON_GetArraySize(json_at(p, "metadata")), 1);
         ck_assert_int_eq(cJSON_GetArraySize(json_at(p, "data")), 4);
         ck_assert_int_eq(cJSON_GetArraySize(p), 2); /* The patch contains no other fields. */
-        cert_objects_secret_body(&create, "ns", "name", NULL, &initial);
+        cert_objects_secret_body(&create, "ns", "name", nullptr, &initial);
         c = parsed(&create);
         ck_assert_str_eq(json_str_at(c, "kind", ""), "Secret");
         ck_assert_int_eq(cert_objects_secret_decode(&o, c), 0);
@@ -332,7 +333,7 @@ TEST(malformed_secret_data_is_absent, .rows = ARRAY_LEN(malformed_secrets))
                 *malformed_secrets[_i] ? "," : "", malformed_secrets[_i]);
 
         ck_assert_ptr_null(cert_objects_secret_certs(o).ca_crt);
-        ck_assert_ptr_null(cert_objects_secret_certs(NULL).ca_crt);
+        ck_assert_ptr_null(cert_objects_secret_certs(nullptr).ca_crt);
 }
 
 TEST(decodes_and_patches_ca_bundles)
@@ -371,7 +372,7 @@ TEST(decodes_and_patches_ca_bundles)
         ck_assert_str_eq(cert_objects_service_name(foreign_config, "there"), "hook");
         ck_assert_ptr_null(cert_objects_service_name(foreign_config, "here"));
         ck_assert_ptr_null(cert_objects_service_name(webhook_config, "here"));
-        ck_assert_ptr_null(cert_objects_service_name(NULL, "here"));
+        ck_assert_ptr_null(cert_objects_service_name(nullptr, "here"));
         cert_objects_webhook_config_patch(&p, webhook_config, "ca");
         ck_assert_str_eq(buf_str(&p),
                 "{\"metadata\":{\"resourceVersion\":\"5\"},\"webhooks\":[{\"name\":\"b\",\"clientConfig\":{\"caBundle\":"
@@ -387,7 +388,7 @@ int main(void)
         int failed;
 
         /* Generate once, before the test processes are forked. */
-        if (cert_generate(&initial, NULL, CERT_RENEW_ALL, &params, 0x1234567890abcdef) < 0)
+        if (cert_generate(&initial, nullptr, CERT_RENEW_ALL, &params, 0x1234567890abcdef) < 0)
                 return 1;
         failed = unit_main((struct unit_options){ .timeout_s = 60 });
         cert_set_fini(&initial);

@@ -66,7 +66,7 @@ static struct fake_cluster *cluster_open(uv_loop_t *loop, struct fixture *r, str
         ck_assert_int_eq(uv_loop_init(loop), 0);
         api = fake_cluster_new(loop);
         fake_cluster_set_fault(api, inject_fault, r);
-        *ret_kube = connect_kube(loop, fake_cluster_url(api), NULL, NULL);
+        *ret_kube = connect_kube(loop, fake_cluster_url(api), nullptr, nullptr);
         return api;
 }
 
@@ -141,7 +141,7 @@ TEST(files_are_served_while_denial_is_unconfirmed, .rows = 3)
 {
         char dir[] = "/tmp/check_certstore.XXXXXX", crt[64], key[64];
         const struct cert_params params = {
-                .dns = "hook.lb.svc", .now_s = (int64_t)time(NULL), .lifetime_s = 365LL * 86400
+                .dns = "hook.lb.svc", .now_s = (int64_t)time(nullptr), .lifetime_s = 365LL * 86400
         };
         CLEANUP(cert_set_fini) struct cert_set set = CERT_SET_INIT;
         CLEANUP(buf_fini) struct buf reason = BUF_INIT;
@@ -163,10 +163,10 @@ TEST(files_are_served_while_denial_is_unconfirmed, .rows = 3)
         ck_assert_ptr_nonnull(mkdtemp(dir));
         (void)snprintf(crt, sizeof(crt), "%s/tls.crt", dir);
         (void)snprintf(key, sizeof(key), "%s/tls.key", dir);
-        ck_assert_int_eq(cert_generate(&set, NULL, CERT_RENEW_ALL, &params, 1), 0);
+        ck_assert_int_eq(cert_generate(&set, nullptr, CERT_RENEW_ALL, &params, 1), 0);
         files_write(crt, set.tls_crt);
         files_write(key, set.tls_key);
-        ck_assert_int_eq(tlsopt_parse(&tls, "", "", "", NULL), 0);
+        ck_assert_int_eq(tlsopt_parse(&tls, "", "", "", nullptr), 0);
         api = cluster_open(&loop, &r, &conf.kube);
         ck_assert_int_eq(webhook_server_new(&w, &conf), 0);
         fake_run_for(&loop, 2000);
@@ -208,11 +208,11 @@ TEST(generates_once_if_response_arrives_before_watch_event)
         struct logged_rotator s;
 
         rotator_open(&s, &r);
-        fake_cluster_set_fault(s.api, delay_secret_watch, NULL);
+        fake_cluster_set_fault(s.api, delay_secret_watch, nullptr);
         tcp_client_run_until(&s.loop, is_secret_written, s.log);
         ck_assert_uint_eq(unit_count_log_lines(s.log, "generating webhook certificates"), 1);
         ck_assert_uint_eq(r.n_certs, 0);
-        fake_cluster_set_fault(s.api, NULL, NULL);
+        fake_cluster_set_fault(s.api, nullptr, nullptr);
         fake_cluster_release(s.api);
         tcp_client_run_until(&s.loop, has_cert, &r);
         rotator_close(&s, &r);
@@ -292,7 +292,7 @@ TEST(controllers_with_distant_clocks_replace_certificates_at_a_limited_rate,
         ck_assert_int_eq(uv_loop_init(&loop), 0);
         rotator_open(&s, &r);
         tcp_client_run_until(&s.loop, has_cert, &r);
-        conf.kube = connect_kube(&loop, fake_cluster_url(s.api), NULL, NULL);
+        conf.kube = connect_kube(&loop, fake_cluster_url(s.api), nullptr, nullptr);
         ck_assert_int_eq(cert_rotator_new(&rotator, &conf), 0);
         run_both(&s, &loop, behind_ms, DISTANT_RUN_S * 1000);
         n = unit_count_log_lines(s.log, "webhook certificates written");
@@ -332,7 +332,7 @@ TEST(ready_where_no_webhooks_are_installed, .rows = ARRAY_LEN(installations))
         uv_loop_t loop;
 
         ck_assert_int_eq(log_set_level("none"), 0);
-        ck_assert_int_eq(tlsopt_parse(&tls, "", "", "", NULL), 0);
+        ck_assert_int_eq(tlsopt_parse(&tls, "", "", "", nullptr), 0);
         api = cluster_open(&loop, &r, &conf.kube);
         ck_assert_int_eq(webhook_server_new(&w, &conf), 0);
         fake_run_for(&loop, 10000);

@@ -29,7 +29,7 @@ static cJSON *convert(const char *version, const char *objects, const char *to)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT, in = BUF_INIT;
         CLEANUP(freep) char *list = to_json_quotes(objects);
-        cJSON *tree = NULL;
+        cJSON *tree = nullptr;
         struct err e = { 0 };
 
         buf_addf(&in,
@@ -84,8 +84,8 @@ static const struct {
 
 TEST(converts, .rows = ARRAY_LEN(rows))
 {
-        CLEANUP(freep) char *list = NULL, *want_text = to_json_quotes(rows[_i].want), *got = NULL;
-        CLEANUP(json_deletep) cJSON *tree = NULL, *want = NULL;
+        CLEANUP(freep) char *list = nullptr, *want_text = to_json_quotes(rows[_i].want), *got = nullptr;
+        CLEANUP(json_deletep) cJSON *tree = nullptr, *want = nullptr;
         struct buf b = BUF_INIT;
 
         buf_addf(&b, "[%s]", rows[_i].from);
@@ -122,11 +122,11 @@ TEST(null_member_is_replaced, .rows = ARRAY_LEN(null_members))
 {
         cJSON_Hooks hooks = { malloc, clear_and_free };
         CLEANUP(freep) char *want_text = to_json_quotes(null_members[_i].want);
-        CLEANUP(json_deletep) cJSON *tree = NULL, *want = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr, *want = nullptr;
 
         cJSON_InitHooks(&hooks);
         tree = convert("v1", null_members[_i].objects, null_members[_i].to);
-        cJSON_InitHooks(NULL);
+        cJSON_InitHooks(nullptr);
         ck_assert_int_eq(json_parse(&want, want_text, strlen(want_text)), 0);
         ck_assert(cJSON_Compare(first_object(tree), want, true));
 }
@@ -137,10 +137,10 @@ TEST(round_trip_is_lossless)
         CLEANUP(json_deletep)
         cJSON *down = convert(
                       "v1", "[" V2("'name':'p','uid':'1'", COMMON_FIELDS V1BETA2_FIELDS) "]", "v1beta1"),
-              *up = NULL;
-        CLEANUP(json_deletep) cJSON *want = NULL;
+              *up = nullptr;
+        CLEANUP(json_deletep) cJSON *want = nullptr;
         CLEANUP(freep)
-        char *middle = NULL,
+        char *middle = nullptr,
              *want_text = to_json_quotes(
                      V2("'name':'p','uid':'1'", COMMON_FIELDS V1BETA2_FIELDS ",'holdTime':'30s'"));
         struct buf b = BUF_INIT;

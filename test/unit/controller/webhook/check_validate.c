@@ -67,17 +67,18 @@ static void fixture_init(struct fixture *w)
 {
         *w = (struct fixture){ .n = { 0 } };
         add(w, WEBHOOK_POOLS,
-                &(struct object_text){ NS, "gold", 100, NULL, "'addresses':['10.0.0.0/28']", NULL });
+                &(struct object_text){ NS, "gold", 100, nullptr, "'addresses':['10.0.0.0/28']", nullptr });
         add(w, WEBHOOK_POOLS,
-                &(struct object_text){ NS, "silver", 200, NULL, "'addresses':['10.0.1.0/28']", NULL });
+                &(struct object_text){ NS, "silver", 200, nullptr, "'addresses':['10.0.1.0/28']", nullptr });
         add(w, WEBHOOK_POOLS,
-                &(struct object_text){
-                        NS, "broken", 50, NULL, "'addresses':['10.0.2.0/28','10.0.3.9-10.0.3.1']", NULL });
+                &(struct object_text){ NS, "broken", 50, nullptr,
+                        "'addresses':['10.0.2.0/28','10.0.3.9-10.0.3.1']", nullptr });
         add(w, WEBHOOK_L2ADVS,
-                &(struct object_text){ NS, "ad", 100, NULL, "'ipAddressPools':['gold']", NULL });
-        add(w, WEBHOOK_NODES, &(struct object_text){ NULL, "n1", 1, "'labels':{'rack':'a'}", NULL, NULL });
+                &(struct object_text){ NS, "ad", 100, nullptr, "'ipAddressPools':['gold']", nullptr });
+        add(w, WEBHOOK_NODES,
+                &(struct object_text){ nullptr, "n1", 1, "'labels':{'rack':'a'}", nullptr, nullptr });
         add(w, WEBHOOK_NAMESPACES,
-                &(struct object_text){ NULL, "default", 1, "'labels':{'team':'x'}", NULL, NULL });
+                &(struct object_text){ nullptr, "default", 1, "'labels':{'team':'x'}", nullptr, nullptr });
         fill_snapshot(w);
 }
 
@@ -86,11 +87,11 @@ static void fixture_init(struct fixture *w)
 struct row {
         const char *name;
         const char *path, *kind, *op, *ns;
-        /* The spec of the new and the old object, or the whole object if the text starts with '{'; NULL if
+        /* The spec of the new and the old object, or the whole object if the text starts with '{'; nullptr if
          * absent. */
         const char *object, *old;
-        const char *denial; /* Expected substring of the denial; NULL if the request must be allowed. */
-        const char *warning; /* Expected substring of a warning; NULL for no warning, "" for any. */
+        const char *denial; /* Expected substring of the denial; nullptr if the request must be allowed. */
+        const char *warning; /* Expected substring of a warning; nullptr for no warning, "" for any. */
         int code; /* Expected status code of the denial; 0 means 403. */
 };
 
@@ -142,10 +143,10 @@ struct review_response {
 
 static void run_review(struct review_response *ret, const struct row *row, const struct webhook_snapshot *w)
 {
-        CLEANUP(webhook_review_freep) struct webhook_review *a = NULL;
+        CLEANUP(webhook_review_freep) struct webhook_review *a = nullptr;
         CLEANUP(freep) char *text = build_review(row);
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        const cJSON *list = NULL, *item;
+        const cJSON *list = nullptr, *item;
         struct err e = { 0 };
         int r = webhook_review_new(&a, row->path, text, strlen(text), &e);
 
@@ -165,13 +166,13 @@ static void run_review(struct review_response *ret, const struct row *row, const
                 ck_assert_uint_lt(strlen(item->valuestring), 257);
                 (void)snprintf(ret->warnings + n, sizeof(ret->warnings) - n, "%s\n", item->valuestring);
         }
-        ck_assert_int_eq(webhook_review_denial(a) == NULL,
+        ck_assert_int_eq(webhook_review_denial(a) == nullptr,
                 cJSON_IsTrue(cJSON_GetObjectItem(ret->response, "allowed")));
 }
 
 static void check_row(const struct row *row, const struct webhook_snapshot *w)
 {
-        struct review_response a = { .tree = NULL };
+        struct review_response a = { .tree = nullptr };
         const char *message;
 
         run_review(&a, row, w);
@@ -200,237 +201,246 @@ static void check_row(const struct row *row, const struct webhook_snapshot *w)
 #define NO_L2ADV "no valid L2Advertisement selects this pool"
 
 static const struct row pool_rows[] = {
-        { "a misspelled annotation", POOLS, "IPAddressPool", "CREATE", NULL,
+        { "a misspelled annotation", POOLS, "IPAddressPool", "CREATE", nullptr,
                 "{'metadata':{'name':'new','namespace':'" NS
                 "','annotations':{'metallb.io/reservedAddresses':'10.0.5.1'}},'spec':{'addresses':['10.0.5.0/28']}}",
-                NULL, NULL, "did you mean metallb.io/reserved-addresses?", 0 },
-        { "fine, without an ad", POOLS, "IPAddressPool", "CREATE", NULL, ADDR("10.9.0.0/24"), NULL, NULL,
-                NULL, 0 },
-        { "host bits", POOLS, "IPAddressPool", "CREATE", NULL, ADDR("10.9.0.240/24"), NULL, NULL,
+                nullptr, nullptr, "did you mean metallb.io/reserved-addresses?", 0 },
+        { "fine, without an ad", POOLS, "IPAddressPool", "CREATE", nullptr, ADDR("10.9.0.0/24"), nullptr,
+                nullptr, nullptr, 0 },
+        { "host bits", POOLS, "IPAddressPool", "CREATE", nullptr, ADDR("10.9.0.240/24"), nullptr, nullptr,
                 "IPAddressPool new: 10.9.0.240/24 has host bits set and means all of 10.9.0.0-10.9.0.255",
                 0 },
-        { "many warnings", POOLS, "IPAddressPool", "CREATE", NULL,
-                "'addresses':['10.9.0.1/24','10.9.1.1/24','10.9.2.1/24','10.9.3.1/24','10.9.4.1/24']", NULL,
-                NULL, "not shown: 2", 0 },
-        { "a long warning is split between sentences", POOLS, "IPAddressPool", "CREATE", NULL,
-                ADDR("fd00:1111:2222:3333:4444:5555:6666:7777/112"), NULL, NULL,
+        { "many warnings", POOLS, "IPAddressPool", "CREATE", nullptr,
+                "'addresses':['10.9.0.1/24','10.9.1.1/24','10.9.2.1/24','10.9.3.1/24','10.9.4.1/24']",
+                nullptr, nullptr, "not shown: 2", 0 },
+        { "a long warning is split between sentences", POOLS, "IPAddressPool", "CREATE", nullptr,
+                ADDR("fd00:1111:2222:3333:4444:5555:6666:7777/112"), nullptr, nullptr,
                 ":ffff.\nTo start at that IP", 0 },
-        { "foreign namespace", POOLS, "IPAddressPool", "CREATE", "default", ADDR("10.9.0.0/24"), NULL,
-                "resource must be created in " NS " namespace: IPAddressPool objects in other", NULL, 0 },
+        { "foreign namespace", POOLS, "IPAddressPool", "CREATE", "default", ADDR("10.9.0.0/24"), nullptr,
+                "resource must be created in " NS " namespace: IPAddressPool objects in other", nullptr, 0 },
         { "update in a foreign namespace", POOLS, "IPAddressPool", "UPDATE", "default", ADDR("10.9.0.0/24"),
-                ADDR("10.9.0.0/25"), NULL, NO_L2ADV, 0 },
-        { "no addresses", POOLS, "IPAddressPool", "CREATE", NULL, "'addresses':[]", NULL,
-                "spec.addresses is empty", NULL, 0 },
-        { "bare address", POOLS, "IPAddressPool", "CREATE", NULL, ADDR("10.9.0.1"), NULL, "10.9.0.1/32", NULL,
-                0 },
-        { "backwards", POOLS, "IPAddressPool", "CREATE", NULL, ADDR("10.9.0.9-10.9.0.1"), NULL,
-                "10.9.0.9-10.9.0.1", NULL, 0 },
-        { "two families", POOLS, "IPAddressPool", "CREATE", NULL, ADDR("10.9.0.9-fc00::1"), NULL,
-                "10.9.0.9-fc00::1", NULL, 0 },
-        { "two families beside a valid range", POOLS, "IPAddressPool", "CREATE", NULL,
-                "'addresses':['10.9.0.9-fc00::1','10.9.1.0/28']", NULL, "10.9.0.9-fc00::1", NULL, 0 },
-        { "overlaps itself", POOLS, "IPAddressPool", "CREATE", NULL,
-                "'addresses':['10.9.0.0/24','10.9.0.7/32']", NULL, "overlaps with already defined CIDR", NULL,
-                0 },
-        { "overlaps another", POOLS, "IPAddressPool", "CREATE", NULL, ADDR("10.0.0.8-10.0.0.100"), NULL,
-                "of the older pool \"gold\"", NULL, 0 },
-        { "a range out of another", POOLS, "IPAddressPool", "CREATE", NULL, ADDR("10.0.0.4/31"), NULL,
-                "\"gold\"", NULL, 0 },
-        { "one address out of another", POOLS, "IPAddressPool", "CREATE", NULL, ADDR("10.0.0.5/32"), NULL,
-                NULL,
+                ADDR("10.9.0.0/25"), nullptr, NO_L2ADV, 0 },
+        { "no addresses", POOLS, "IPAddressPool", "CREATE", nullptr, "'addresses':[]", nullptr,
+                "spec.addresses is empty", nullptr, 0 },
+        { "bare address", POOLS, "IPAddressPool", "CREATE", nullptr, ADDR("10.9.0.1"), nullptr, "10.9.0.1/32",
+                nullptr, 0 },
+        { "backwards", POOLS, "IPAddressPool", "CREATE", nullptr, ADDR("10.9.0.9-10.9.0.1"), nullptr,
+                "10.9.0.9-10.9.0.1", nullptr, 0 },
+        { "two families", POOLS, "IPAddressPool", "CREATE", nullptr, ADDR("10.9.0.9-fc00::1"), nullptr,
+                "10.9.0.9-fc00::1", nullptr, 0 },
+        { "two families beside a valid range", POOLS, "IPAddressPool", "CREATE", nullptr,
+                "'addresses':['10.9.0.9-fc00::1','10.9.1.0/28']", nullptr, "10.9.0.9-fc00::1", nullptr, 0 },
+        { "overlaps itself", POOLS, "IPAddressPool", "CREATE", nullptr,
+                "'addresses':['10.9.0.0/24','10.9.0.7/32']", nullptr, "overlaps with already defined CIDR",
+                nullptr, 0 },
+        { "overlaps another", POOLS, "IPAddressPool", "CREATE", nullptr, ADDR("10.0.0.8-10.0.0.100"), nullptr,
+                "of the older pool \"gold\"", nullptr, 0 },
+        { "a range out of another", POOLS, "IPAddressPool", "CREATE", nullptr, ADDR("10.0.0.4/31"), nullptr,
+                "\"gold\"", nullptr, 0 },
+        { "one address out of another", POOLS, "IPAddressPool", "CREATE", nullptr, ADDR("10.0.0.5/32"),
+                nullptr, nullptr,
                 "IPAddressPool new overlaps pool gold and assigns no IPs until you delete that pool or remove the overlap",
                 0 },
-        { "one address out of another, and others", POOLS, "IPAddressPool", "CREATE", NULL,
-                "'addresses':['10.0.0.5/32','10.9.0.0/24']", NULL, NULL, "overlaps pool gold and", 0 },
-        { "another under a new name", POOLS, "IPAddressPool", "CREATE", NULL, ADDR("10.0.0.0/28"), NULL, NULL,
+        { "one address out of another, and others", POOLS, "IPAddressPool", "CREATE", nullptr,
+                "'addresses':['10.0.0.5/32','10.9.0.0/24']", nullptr, nullptr, "overlaps pool gold and", 0 },
+        { "another under a new name", POOLS, "IPAddressPool", "CREATE", nullptr, ADDR("10.0.0.0/28"), nullptr,
+                nullptr,
                 "IPAddressPool new overlaps pool gold and assigns no IPs until you delete that pool or remove the overlap",
                 0 },
-        { "as v4-mapped", POOLS, "IPAddressPool", "CREATE", NULL, ADDR("::ffff:10.0.0.0/124"), NULL, NULL,
-                "overlaps pool gold and", 0 },
-        { "all of another, and more", POOLS, "IPAddressPool", "CREATE", NULL,
-                "'addresses':['10.0.0.0/28','10.9.0.0/24']", NULL, "\"gold\"", NULL, 0 },
-        { "overlaps one that is broken", POOLS, "IPAddressPool", "CREATE", NULL, ADDR("10.0.2.0/24"), NULL,
-                NULL, NULL, 0 },
-        { "selector without values", POOLS, "IPAddressPool", "CREATE", NULL,
-                ADDR("10.9.0.0/24") "," SEL("{'matchExpressions':[{'key':'a','operator':'In'}]}"), NULL,
-                "serviceSelectors", NULL, 0 },
-        { "selector twice", POOLS, "IPAddressPool", "CREATE", NULL, ADDR("10.9.0.0/24") "," SEL("{},{}"),
-                NULL, "duplicate definition of serviceSelectors", NULL, 0 },
-        { "namespace twice", POOLS, "IPAddressPool", "CREATE", NULL,
-                ADDR("10.9.0.0/24") ",'serviceAllocation':{'namespaces':['a','a']}", NULL,
-                "duplicate definition in namespaces field", NULL, 0 },
-        { "negative priority", POOLS, "IPAddressPool", "CREATE", NULL,
-                ADDR("10.9.0.0/24") ",'serviceAllocation':{'priority':-5}", NULL, NULL, NULL, 0 },
-        { "an edit that mends nothing", POOLS, "IPAddressPool", "UPDATE", NULL, ADDR("10.9.0.2"),
-                ADDR("10.9.0.1"), "10.9.0.2", NULL, 0 },
-        { "labels of a bad one", POOLS, "IPAddressPool", "UPDATE", NULL,
+        { "as v4-mapped", POOLS, "IPAddressPool", "CREATE", nullptr, ADDR("::ffff:10.0.0.0/124"), nullptr,
+                nullptr, "overlaps pool gold and", 0 },
+        { "all of another, and more", POOLS, "IPAddressPool", "CREATE", nullptr,
+                "'addresses':['10.0.0.0/28','10.9.0.0/24']", nullptr, "\"gold\"", nullptr, 0 },
+        { "overlaps one that is broken", POOLS, "IPAddressPool", "CREATE", nullptr, ADDR("10.0.2.0/24"),
+                nullptr, nullptr, nullptr, 0 },
+        { "selector without values", POOLS, "IPAddressPool", "CREATE", nullptr,
+                ADDR("10.9.0.0/24") "," SEL("{'matchExpressions':[{'key':'a','operator':'In'}]}"), nullptr,
+                "serviceSelectors", nullptr, 0 },
+        { "selector twice", POOLS, "IPAddressPool", "CREATE", nullptr, ADDR("10.9.0.0/24") "," SEL("{},{}"),
+                nullptr, "duplicate definition of serviceSelectors", nullptr, 0 },
+        { "namespace twice", POOLS, "IPAddressPool", "CREATE", nullptr,
+                ADDR("10.9.0.0/24") ",'serviceAllocation':{'namespaces':['a','a']}", nullptr,
+                "duplicate definition in namespaces field", nullptr, 0 },
+        { "negative priority", POOLS, "IPAddressPool", "CREATE", nullptr,
+                ADDR("10.9.0.0/24") ",'serviceAllocation':{'priority':-5}", nullptr, nullptr, nullptr, 0 },
+        { "an edit that mends nothing", POOLS, "IPAddressPool", "UPDATE", nullptr, ADDR("10.9.0.2"),
+                ADDR("10.9.0.1"), "10.9.0.2", nullptr, 0 },
+        { "labels of a bad one", POOLS, "IPAddressPool", "UPDATE", nullptr,
                 "{'metadata':{'name':'new','labels':{'a':'b'}},'spec':{'addresses':['10.9.0.1']}}",
-                "{'metadata':{'name':'new'},'spec':{'addresses':['10.9.0.1']}}", NULL, "is still invalid",
+                "{'metadata':{'name':'new'},'spec':{'addresses':['10.9.0.1']}}", nullptr, "is still invalid",
                 0 },
-        { "a bad annotation is another mistake", POOLS, "IPAddressPool", "UPDATE", NULL,
+        { "a bad annotation is another mistake", POOLS, "IPAddressPool", "UPDATE", nullptr,
                 "{'metadata':{'name':'new','annotations':{'metallb.io/reserved-addresses':'x'}},'spec':{'addresses':['10.9.0."
                 "0/24']}}",
                 "{'metadata':{'name':'new'},'spec':{'addresses':['10.9.0.0/24']}}", "reserved-addresses",
-                NULL, 0 },
-        { "being deleted", POOLS, "IPAddressPool", "UPDATE", NULL,
+                nullptr, 0 },
+        { "being deleted", POOLS, "IPAddressPool", "UPDATE", nullptr,
                 "{'metadata':{'name':'new','deletionTimestamp':'2026-01-01T00:00:00Z'},'spec':{'addresses':['x']}}",
-                "{'metadata':{'name':'new'},'spec':{'addresses':['y']}}", NULL, NULL, 0 },
-        { "growing into another", POOLS, "IPAddressPool", "UPDATE", NULL, ADDR("10.0.0.0/16"),
-                ADDR("10.0.9.0/24"), "of the older pool", NULL, 0 },
-        { "an older one growing into a younger", POOLS, "IPAddressPool", "UPDATE", NULL,
+                "{'metadata':{'name':'new'},'spec':{'addresses':['y']}}", nullptr, nullptr, 0 },
+        { "growing into another", POOLS, "IPAddressPool", "UPDATE", nullptr, ADDR("10.0.0.0/16"),
+                ADDR("10.0.9.0/24"), "of the older pool", nullptr, 0 },
+        { "an older one growing into a younger", POOLS, "IPAddressPool", "UPDATE", nullptr,
                 "{'metadata':{'name':'gold','creationTimestamp':'1970-01-01T00:01:40Z'},'spec':{'addresses':['10.0.0.0/"
                 "23']}}",
                 "{'metadata':{'name':'gold','creationTimestamp':'1970-01-01T00:01:40Z'},'spec':{'addresses':['10.0.0.0/"
                 "28']}}",
-                "pool \"silver\" invalid", NULL, 0 },
-        { "covered", POOLS, "IPAddressPool", "UPDATE", NULL,
+                "pool \"silver\" invalid", nullptr, 0 },
+        { "covered", POOLS, "IPAddressPool", "UPDATE", nullptr,
                 "{'metadata':{'name':'gold','creationTimestamp':'1970-01-01T00:01:40Z'},'spec':{'addresses':['10.0.0.0/"
                 "27']}}",
                 "{'metadata':{'name':'gold','creationTimestamp':'1970-01-01T00:01:40Z'},'spec':{'addresses':['10.0.0.0/"
                 "28']}}",
-                NULL, NULL, 0 },
-        { "deleted", POOLS, "IPAddressPool", "DELETE", NULL, NULL, ADDR("10.9.0.0/24"), NULL, NULL, 0 },
-        { "of another kind", POOLS, "L2Advertisement", "CREATE", NULL, "", NULL, "not L2Advertisement", NULL,
+                nullptr, nullptr, 0 },
+        { "deleted", POOLS, "IPAddressPool", "DELETE", nullptr, nullptr, ADDR("10.9.0.0/24"), nullptr,
+                nullptr, 0 },
+        { "of another kind", POOLS, "L2Advertisement", "CREATE", nullptr, "", nullptr, "not L2Advertisement",
+                nullptr, 400 },
+        { "no object", POOLS, "IPAddressPool", "CREATE", nullptr, nullptr, nullptr, "has no object", nullptr,
                 400 },
-        { "no object", POOLS, "IPAddressPool", "CREATE", NULL, NULL, NULL, "has no object", NULL, 400 },
-        { "no metadata", POOLS, "IPAddressPool", "CREATE", NULL, "{'spec':{}}", NULL, "no metadata.name",
-                NULL, 400 },
-        { "generateName", POOLS, "IPAddressPool", "CREATE", NULL,
-                "{'metadata':{'generateName':'x'},'spec':{'addresses':['10.9.0.0/24']}}", NULL, NULL, NULL,
+        { "no metadata", POOLS, "IPAddressPool", "CREATE", nullptr, "{'spec':{}}", nullptr,
+                "no metadata.name", nullptr, 400 },
+        { "generateName", POOLS, "IPAddressPool", "CREATE", nullptr,
+                "{'metadata':{'generateName':'x'},'spec':{'addresses':['10.9.0.0/24']}}", nullptr, nullptr,
+                nullptr, 0 },
+        { "connect", POOLS, "IPAddressPool", "CONNECT", nullptr, "'addresses':[]", nullptr, nullptr, nullptr,
                 0 },
-        { "connect", POOLS, "IPAddressPool", "CONNECT", NULL, "'addresses':[]", NULL, NULL, NULL, 0 },
 };
 
 static const struct row l2adv_rows[] = {
-        { "empty", L2ADVS, "L2Advertisement", "CREATE", NULL, "", NULL, NULL, NULL, 0 },
-        { "by name", L2ADVS, "L2Advertisement", "CREATE", NULL, "'ipAddressPools':['gold']", NULL, NULL, NULL,
-                0 },
-        { "unknown pools", L2ADVS, "L2Advertisement", "CREATE", NULL, "'ipAddressPools':['gold','tin']", NULL,
-                NULL, "IPAddressPool not found: \"tin\"", 0 },
-        { "only unknown pools", L2ADVS, "L2Advertisement", "CREATE", NULL, "'ipAddressPools':['tin']", NULL,
-                NULL, "no IPAddressPool is selected", 0 },
-        { "no pool by label", L2ADVS, "L2Advertisement", "CREATE", NULL,
-                "'ipAddressPoolSelectors':[{'matchLabels':{'a':'b'}}]", NULL, NULL,
+        { "empty", L2ADVS, "L2Advertisement", "CREATE", nullptr, "", nullptr, nullptr, nullptr, 0 },
+        { "by name", L2ADVS, "L2Advertisement", "CREATE", nullptr, "'ipAddressPools':['gold']", nullptr,
+                nullptr, nullptr, 0 },
+        { "unknown pools", L2ADVS, "L2Advertisement", "CREATE", nullptr, "'ipAddressPools':['gold','tin']",
+                nullptr, nullptr, "IPAddressPool not found: \"tin\"", 0 },
+        { "only unknown pools", L2ADVS, "L2Advertisement", "CREATE", nullptr, "'ipAddressPools':['tin']",
+                nullptr, nullptr, "no IPAddressPool is selected", 0 },
+        { "no pool by label", L2ADVS, "L2Advertisement", "CREATE", nullptr,
+                "'ipAddressPoolSelectors':[{'matchLabels':{'a':'b'}}]", nullptr, nullptr,
                 "no IPAddressPool is selected", 0 },
-        { "no node", L2ADVS, "L2Advertisement", "CREATE", NULL,
-                "'nodeSelectors':[{'matchLabels':{'rack':'z'}}]", NULL, NULL, "no node is selected", 0 },
-        { "a node", L2ADVS, "L2Advertisement", "CREATE", NULL,
-                "'nodeSelectors':[{'matchLabels':{'rack':'a'}}]", NULL, NULL, NULL, 0 },
-        { "pool twice", L2ADVS, "L2Advertisement", "CREATE", NULL, "'ipAddressPools':['gold','gold']", NULL,
-                "duplicate definition of ipAddressPools \"gold\"", NULL, 0 },
-        { "selector twice", L2ADVS, "L2Advertisement", "CREATE", NULL, "'nodeSelectors':[{},{}]", NULL,
-                "duplicate definition of nodeSelectors", NULL, 0 },
-        { "operator", L2ADVS, "L2Advertisement", "CREATE", NULL,
-                "'serviceSelectors':[{'matchExpressions':[{'key':'a','operator':'Is'}]}]", NULL,
-                "unknown operator \"Is\"", NULL, 0 },
-        { "interface twice", L2ADVS, "L2Advertisement", "CREATE", NULL, "'interfaces':['a','a']", NULL, NULL,
-                NULL, 0 },
-        { "foreign namespace", L2ADVS, "L2Advertisement", "CREATE", "default", "", NULL,
-                "resource must be created in ", NULL, 0 },
-        { "a bad one's labels", L2ADVS, "L2Advertisement", "UPDATE", NULL, "'ipAddressPools':['a','a']",
-                "'ipAddressPools':['a','a']", NULL, "is still invalid", 0 },
-        { "a taint with its effect", L2ADVS, "L2Advertisement", "CREATE", NULL,
-                "{'metadata':{'name':'new','annotations':{'metallb.io/avoid-taints':'a:NoSchedule'}}}", NULL,
-                NULL, NULL, 0 },
-        { "no taint", L2ADVS, "L2Advertisement", "CREATE", NULL,
-                "{'metadata':{'name':'new','annotations':{'metallb.io/avoid-taints':'true'}}}", NULL, NULL,
-                "matches only a taint with that key", 0 },
-        { "deleted", L2ADVS, "L2Advertisement", "DELETE", NULL, NULL, "", NULL, NULL, 0 },
+        { "no node", L2ADVS, "L2Advertisement", "CREATE", nullptr,
+                "'nodeSelectors':[{'matchLabels':{'rack':'z'}}]", nullptr, nullptr, "no node is selected",
+                0 },
+        { "a node", L2ADVS, "L2Advertisement", "CREATE", nullptr,
+                "'nodeSelectors':[{'matchLabels':{'rack':'a'}}]", nullptr, nullptr, nullptr, 0 },
+        { "pool twice", L2ADVS, "L2Advertisement", "CREATE", nullptr, "'ipAddressPools':['gold','gold']",
+                nullptr, "duplicate definition of ipAddressPools \"gold\"", nullptr, 0 },
+        { "selector twice", L2ADVS, "L2Advertisement", "CREATE", nullptr, "'nodeSelectors':[{},{}]", nullptr,
+                "duplicate definition of nodeSelectors", nullptr, 0 },
+        { "operator", L2ADVS, "L2Advertisement", "CREATE", nullptr,
+                "'serviceSelectors':[{'matchExpressions':[{'key':'a','operator':'Is'}]}]", nullptr,
+                "unknown operator \"Is\"", nullptr, 0 },
+        { "interface twice", L2ADVS, "L2Advertisement", "CREATE", nullptr, "'interfaces':['a','a']", nullptr,
+                nullptr, nullptr, 0 },
+        { "foreign namespace", L2ADVS, "L2Advertisement", "CREATE", "default", "", nullptr,
+                "resource must be created in ", nullptr, 0 },
+        { "a bad one's labels", L2ADVS, "L2Advertisement", "UPDATE", nullptr, "'ipAddressPools':['a','a']",
+                "'ipAddressPools':['a','a']", nullptr, "is still invalid", 0 },
+        { "a taint with its effect", L2ADVS, "L2Advertisement", "CREATE", nullptr,
+                "{'metadata':{'name':'new','annotations':{'metallb.io/avoid-taints':'a:NoSchedule'}}}",
+                nullptr, nullptr, nullptr, 0 },
+        { "no taint", L2ADVS, "L2Advertisement", "CREATE", nullptr,
+                "{'metadata':{'name':'new','annotations':{'metallb.io/avoid-taints':'true'}}}", nullptr,
+                nullptr, "matches only a taint with that key", 0 },
+        { "deleted", L2ADVS, "L2Advertisement", "DELETE", nullptr, nullptr, "", nullptr, nullptr, 0 },
 };
 
 #define PEER "'myASN':1,'peerASN':2,'peerAddress':'192.0.2.1'"
 
 static const struct row bgp_rows[] = {
-        { "peer", PEERS, "BGPPeer", "CREATE", NULL,
-                PEER ",'holdTime':'90s','keepaliveTime':'1m30s','connectTime':'1.5s'", NULL, NULL, NULL, 0 },
-        { "peer elsewhere", PEERS, "BGPPeer", "CREATE", "default", PEER, NULL, "resource must be created in ",
-                NULL, 0 },
-        { "peer address", PEERS, "BGPPeer", "CREATE", NULL, "'myASN':1,'peerASN':2,'peerAddress':'x'", NULL,
-                "invalid BGPPeer address: peerAddress \"x\"", NULL, 0 },
-        { "router id", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'routerID':'1.2.3'", NULL, "routerID", NULL,
-                0 },
-        { "router id, IPv6", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'routerID':'fc00::1'", NULL, NULL,
-                "routerID is ignored", 0 },
-        { "no own ASN", PEERS, "BGPPeer", "CREATE", NULL, "'peerASN':2,'peerAddress':'192.0.2.1'", NULL,
-                "no myASN", NULL, 0 },
-        { "multi hop to its own ASN", PEERS, "BGPPeer", "CREATE", NULL,
-                "'myASN':2,'peerASN':2,'peerAddress':'192.0.2.1','ebgpMultiHop':true", NULL, "ebgpMultiHop",
-                NULL, 0 },
-        { "multi hop", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'ebgpMultiHop':true", NULL, NULL, NULL, 0 },
-        { "source", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'sourceAddress':'1.2.3'", NULL, "sourceAddress",
-                NULL, 0 },
-        { "hold time", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'holdTime':'90'", NULL, "holdTime \"90\"",
-                NULL, 0 },
-        { "hold time 0", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'holdTime':'0'", NULL, NULL,
+        { "peer", PEERS, "BGPPeer", "CREATE", nullptr,
+                PEER ",'holdTime':'90s','keepaliveTime':'1m30s','connectTime':'1.5s'", nullptr, nullptr,
+                nullptr, 0 },
+        { "peer elsewhere", PEERS, "BGPPeer", "CREATE", "default", PEER, nullptr,
+                "resource must be created in ", nullptr, 0 },
+        { "peer address", PEERS, "BGPPeer", "CREATE", nullptr, "'myASN':1,'peerASN':2,'peerAddress':'x'",
+                nullptr, "invalid BGPPeer address: peerAddress \"x\"", nullptr, 0 },
+        { "router id", PEERS, "BGPPeer", "CREATE", nullptr, PEER ",'routerID':'1.2.3'", nullptr, "routerID",
+                nullptr, 0 },
+        { "router id, IPv6", PEERS, "BGPPeer", "CREATE", nullptr, PEER ",'routerID':'fc00::1'", nullptr,
+                nullptr, "routerID is ignored", 0 },
+        { "no own ASN", PEERS, "BGPPeer", "CREATE", nullptr, "'peerASN':2,'peerAddress':'192.0.2.1'", nullptr,
+                "no myASN", nullptr, 0 },
+        { "multi hop to its own ASN", PEERS, "BGPPeer", "CREATE", nullptr,
+                "'myASN':2,'peerASN':2,'peerAddress':'192.0.2.1','ebgpMultiHop':true", nullptr,
+                "ebgpMultiHop", nullptr, 0 },
+        { "multi hop", PEERS, "BGPPeer", "CREATE", nullptr, PEER ",'ebgpMultiHop':true", nullptr, nullptr,
+                nullptr, 0 },
+        { "source", PEERS, "BGPPeer", "CREATE", nullptr, PEER ",'sourceAddress':'1.2.3'", nullptr,
+                "sourceAddress", nullptr, 0 },
+        { "hold time", PEERS, "BGPPeer", "CREATE", nullptr, PEER ",'holdTime':'90'", nullptr,
+                "holdTime \"90\"", nullptr, 0 },
+        { "hold time 0", PEERS, "BGPPeer", "CREATE", nullptr, PEER ",'holdTime':'0'", nullptr, nullptr,
                 "holdTime is 0", 0 },
-        { "hold time 3s", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'holdTime':'3s'", NULL, NULL, NULL, 0 },
-        { "hold time that is 0 on the wire", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'holdTime':'999ms'",
-                NULL, NULL, "holdTime is 0", 0 },
-        { "hold time too short", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'holdTime':'2.9s'", NULL,
-                "holdTime must be 0 or at least 3s", NULL, 0 },
-        { "hold time below 0", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'holdTime':'-1m'", NULL,
-                "holdTime must be", NULL, 0 },
-        { "hold time from a keepalive time", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'keepaliveTime':'0.9s'",
-                NULL, "three times keepaliveTime", NULL, 0 },
-        { "keepalive time longer", PEERS, "BGPPeer", "CREATE", NULL,
-                PEER ",'holdTime':'1m','keepaliveTime':'0h1m0.5s'", NULL, "keepaliveTime must not be longer",
-                NULL, 0 },
-        { "keepalive time alone", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'keepaliveTime':'1s'", NULL, NULL,
-                NULL, 0 },
-        { "no address", PEERS, "BGPPeer", "CREATE", NULL, "'myASN':1,'peerASN':2", NULL,
-                "neither peerAddress", NULL, 0 },
-        { "address and interface", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'interface':'eth0'", NULL,
-                "are mutually exclusive", NULL, 0 },
-        { "no ASN", PEERS, "BGPPeer", "CREATE", NULL, "'myASN':1,'peerAddress':'192.0.2.1'", NULL,
-                "neither peerASN", NULL, 0 },
-        { "two ASNs", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'dynamicASN':'external'", NULL,
-                "are mutually exclusive", NULL, 0 },
-        { "two passwords", PEERS, "BGPPeer", "CREATE", NULL,
-                PEER ",'password':'a','passwordSecret':{'name':'b'}", NULL, "are mutually exclusive", NULL,
-                0 },
-        { "node selectors", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'nodeSelectors':[{},{}]", NULL,
-                "duplicate definition of nodeSelectors", NULL, 0 },
-        { "disableMP", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'disableMP':true", NULL, NULL,
+        { "hold time 3s", PEERS, "BGPPeer", "CREATE", nullptr, PEER ",'holdTime':'3s'", nullptr, nullptr,
+                nullptr, 0 },
+        { "hold time that is 0 on the wire", PEERS, "BGPPeer", "CREATE", nullptr, PEER ",'holdTime':'999ms'",
+                nullptr, nullptr, "holdTime is 0", 0 },
+        { "hold time too short", PEERS, "BGPPeer", "CREATE", nullptr, PEER ",'holdTime':'2.9s'", nullptr,
+                "holdTime must be 0 or at least 3s", nullptr, 0 },
+        { "hold time below 0", PEERS, "BGPPeer", "CREATE", nullptr, PEER ",'holdTime':'-1m'", nullptr,
+                "holdTime must be", nullptr, 0 },
+        { "hold time from a keepalive time", PEERS, "BGPPeer", "CREATE", nullptr,
+                PEER ",'keepaliveTime':'0.9s'", nullptr, "three times keepaliveTime", nullptr, 0 },
+        { "keepalive time longer", PEERS, "BGPPeer", "CREATE", nullptr,
+                PEER ",'holdTime':'1m','keepaliveTime':'0h1m0.5s'", nullptr,
+                "keepaliveTime must not be longer", nullptr, 0 },
+        { "keepalive time alone", PEERS, "BGPPeer", "CREATE", nullptr, PEER ",'keepaliveTime':'1s'", nullptr,
+                nullptr, nullptr, 0 },
+        { "no address", PEERS, "BGPPeer", "CREATE", nullptr, "'myASN':1,'peerASN':2", nullptr,
+                "neither peerAddress", nullptr, 0 },
+        { "address and interface", PEERS, "BGPPeer", "CREATE", nullptr, PEER ",'interface':'eth0'", nullptr,
+                "are mutually exclusive", nullptr, 0 },
+        { "no ASN", PEERS, "BGPPeer", "CREATE", nullptr, "'myASN':1,'peerAddress':'192.0.2.1'", nullptr,
+                "neither peerASN", nullptr, 0 },
+        { "two ASNs", PEERS, "BGPPeer", "CREATE", nullptr, PEER ",'dynamicASN':'external'", nullptr,
+                "are mutually exclusive", nullptr, 0 },
+        { "two passwords", PEERS, "BGPPeer", "CREATE", nullptr,
+                PEER ",'password':'a','passwordSecret':{'name':'b'}", nullptr, "are mutually exclusive",
+                nullptr, 0 },
+        { "node selectors", PEERS, "BGPPeer", "CREATE", nullptr, PEER ",'nodeSelectors':[{},{}]", nullptr,
+                "duplicate definition of nodeSelectors", nullptr, 0 },
+        { "disableMP", PEERS, "BGPPeer", "CREATE", nullptr, PEER ",'disableMP':true", nullptr, nullptr,
                 "disableMP is deprecated", 0 },
-        { "labels of a bad peer", PEERS, "BGPPeer", "UPDATE", NULL, "'myASN':1", "'myASN':1", NULL,
+        { "labels of a bad peer", PEERS, "BGPPeer", "UPDATE", nullptr, "'myASN':1", "'myASN':1", nullptr,
                 "the BGPPeer is still invalid", 0 },
-        { "advertisement", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL,
-                "'aggregationLength':28,'communities':['alias','65535:65535','large:1:2:4294967295']", NULL,
-                NULL, "does not take effect yet", 0 },
-        { "aggregation", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL, "'aggregationLength':33", NULL,
-                "aggregationLength", NULL, 0 },
-        { "aggregation, IPv6", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL, "'aggregationLengthV6':129",
-                NULL, "aggregationLengthV6", NULL, 0 },
-        { "aggregation and service selectors", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL,
-                "'aggregationLength':24,'serviceSelectors':[{'matchLabels':{'a':'b'}}]", NULL,
-                "are mutually exclusive", NULL, 0 },
-        { "no aggregation and service selectors", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL,
-                "'aggregationLength':32,'serviceSelectors':[{'matchLabels':{'a':'b'}}]", NULL, NULL, NULL,
+        { "advertisement", BGP_ADVS, "BGPAdvertisement", "CREATE", nullptr,
+                "'aggregationLength':28,'communities':['alias','65535:65535','large:1:2:4294967295']",
+                nullptr, nullptr, "does not take effect yet", 0 },
+        { "aggregation", BGP_ADVS, "BGPAdvertisement", "CREATE", nullptr, "'aggregationLength':33", nullptr,
+                "aggregationLength", nullptr, 0 },
+        { "aggregation, IPv6", BGP_ADVS, "BGPAdvertisement", "CREATE", nullptr, "'aggregationLengthV6':129",
+                nullptr, "aggregationLengthV6", nullptr, 0 },
+        { "aggregation and service selectors", BGP_ADVS, "BGPAdvertisement", "CREATE", nullptr,
+                "'aggregationLength':24,'serviceSelectors':[{'matchLabels':{'a':'b'}}]", nullptr,
+                "are mutually exclusive", nullptr, 0 },
+        { "no aggregation and service selectors", BGP_ADVS, "BGPAdvertisement", "CREATE", nullptr,
+                "'aggregationLength':32,'serviceSelectors':[{'matchLabels':{'a':'b'}}]", nullptr, nullptr,
+                nullptr, 0 },
+        { "community value", BGP_ADVS, "BGPAdvertisement", "CREATE", nullptr, "'communities':['1:65536']",
+                nullptr, "1:65536", nullptr, 0 },
+        { "pools twice", BGP_ADVS, "BGPAdvertisement", "CREATE", nullptr, "'ipAddressPools':['a','a']",
+                nullptr, "duplicate", nullptr, 0 },
+        { "peers of a wrong type", BGP_ADVS, "BGPAdvertisement", "CREATE", nullptr, "'peers':'a'", nullptr,
+                "must be a list", nullptr, 0 },
+        { "service selectors", BGP_ADVS, "BGPAdvertisement", "CREATE", nullptr,
+                "'serviceSelectors':[{'matchLabels':{'!':'x'}}]", nullptr, "serviceSelectors[0]", nullptr,
                 0 },
-        { "community value", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL, "'communities':['1:65536']", NULL,
-                "1:65536", NULL, 0 },
-        { "pools twice", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL, "'ipAddressPools':['a','a']", NULL,
-                "duplicate", NULL, 0 },
-        { "peers of a wrong type", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL, "'peers':'a'", NULL,
-                "must be a list", NULL, 0 },
-        { "service selectors", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL,
-                "'serviceSelectors':[{'matchLabels':{'!':'x'}}]", NULL, "serviceSelectors[0]", NULL, 0 },
-        { "communities", COMMUNITIES, "Community", "CREATE", NULL,
-                "'communities':[{'name':'a','value':'1:2'},{'name':'b','value':'large:1:2:3'}]", NULL, NULL,
-                NULL, 0 },
-        { "community", COMMUNITIES, "Community", "CREATE", NULL,
-                "'communities':[{'name':'a','value':'1:2:3'}]", NULL,
-                "expected community to be of format large", NULL, 0 },
-        { "community, too many digits", COMMUNITIES, "Community", "CREATE", NULL,
-                "'communities':[{'name':'a','value':'00000000001:1'}]", NULL,
-                "invalid community value: invalid section", NULL, 0 },
-        { "community twice", COMMUNITIES, "Community", "UPDATE", NULL,
+        { "communities", COMMUNITIES, "Community", "CREATE", nullptr,
+                "'communities':[{'name':'a','value':'1:2'},{'name':'b','value':'large:1:2:3'}]", nullptr,
+                nullptr, nullptr, 0 },
+        { "community", COMMUNITIES, "Community", "CREATE", nullptr,
+                "'communities':[{'name':'a','value':'1:2:3'}]", nullptr,
+                "expected community to be of format large", nullptr, 0 },
+        { "community, too many digits", COMMUNITIES, "Community", "CREATE", nullptr,
+                "'communities':[{'name':'a','value':'00000000001:1'}]", nullptr,
+                "invalid community value: invalid section", nullptr, 0 },
+        { "community twice", COMMUNITIES, "Community", "UPDATE", nullptr,
                 "'communities':[{'name':'a','value':'1:2'},{'name':'a','value':'1:3'}]", "", "duplicate",
-                NULL, 0 },
-        { "profile", BFD, "BFDProfile", "CREATE", NULL, "", NULL, NULL, NULL, 0 },
-        { "profile elsewhere", BFD, "BFDProfile", "CREATE", "x", "", NULL, "resource must be created in ",
-                NULL, 0 },
-        { "profile deleted", BFD, "BFDProfile", "DELETE", NULL, NULL, "", NULL, NULL, 0 },
+                nullptr, 0 },
+        { "profile", BFD, "BFDProfile", "CREATE", nullptr, "", nullptr, nullptr, nullptr, 0 },
+        { "profile elsewhere", BFD, "BFDProfile", "CREATE", "x", "", nullptr, "resource must be created in ",
+                nullptr, 0 },
+        { "profile deleted", BFD, "BFDProfile", "DELETE", nullptr, nullptr, "", nullptr, nullptr, 0 },
 };
 
 TEST(validates_pools, .rows = ARRAY_LEN(pool_rows))
@@ -455,55 +465,56 @@ static void bgp_fixture_init(struct fixture *w)
 {
         fixture_init(w);
         add(w, WEBHOOK_BGP_PEERS,
-                &(struct object_text){ NS, "peer", 1, NULL, PEER ",'bfdProfile':'used'", NULL });
-        add(w, WEBHOOK_BFD_PROFILES, &(struct object_text){ NS, "used", 1, NULL, NULL, NULL });
+                &(struct object_text){ NS, "peer", 1, nullptr, PEER ",'bfdProfile':'used'", nullptr });
+        add(w, WEBHOOK_BFD_PROFILES, &(struct object_text){ NS, "used", 1, nullptr, nullptr, nullptr });
         add(w, WEBHOOK_COMMUNITIES,
                 &(struct object_text){
-                        NS, "names", 900, NULL, "'communities':[{'name':'a','value':'1:2'}]", NULL });
+                        NS, "names", 900, nullptr, "'communities':[{'name':'a','value':'1:2'}]", nullptr });
         add(w, WEBHOOK_BGP_ADVS,
-                &(struct object_text){ NS, "stored", 900, NULL,
+                &(struct object_text){ NS, "stored", 900, nullptr,
                         "'ipAddressPools':['silver','new'],'aggregationLength':28,'localPref':5,'communities':['a']",
-                        NULL });
+                        nullptr });
         fill_snapshot(w);
 }
 
 #define NAMED(name, spec) "{'metadata':{'name':'" name "','generation':2},'spec':{" spec "}}"
 
 static const struct row bgp_cross_rows[] = {
-        { "aggregate larger than a pool", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL,
-                "'aggregationLength':27", NULL,
+        { "aggregate larger than a pool", BGP_ADVS, "BGPAdvertisement", "CREATE", nullptr,
+                "'aggregationLength':27", nullptr,
                 "invalid aggregation length 27: prefix 28 in this pool is more specific than the aggregation length for addresses 10.0.0.0/28",
-                NULL, 0 },
-        { "another localPref", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL, "'aggregationLength':28", NULL,
-                "BGPAdvertisement stored sets 5", NULL, 0 },
-        { "another localPref on a node", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL,
-                "'aggregationLength':28,'nodeSelectors':[{'matchLabels':{'rack':'a'}}]", NULL,
-                "stored sets 5", NULL, 0 },
-        { "no conflict with itself", BGP_ADVS, "BGPAdvertisement", "UPDATE", NULL,
-                NAMED("stored", "'aggregationLength':28"), "", NULL, NULL, 0 },
-        { "known alias", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL, "'communities':['a']", NULL, NULL,
-                NULL, 0 },
-        { "alias of another Community", COMMUNITIES, "Community", "CREATE", NULL,
-                "'communities':[{'name':'a','value':'1:3'}]", NULL, "Community names defines too", NULL, 0 },
-        { "alias in use removed", COMMUNITIES, "Community", "UPDATE", NULL,
-                NAMED("names", "'communities':[]"), "", NULL, "makes BGPAdvertisement stored invalid", 0 },
-        { "second peer that shares the session", PEERS, "BGPPeer", "CREATE", NULL,
-                PEER ",'bfdProfile':'used'", NULL, NULL, NULL, 0 },
-        { "second peer for one router", PEERS, "BGPPeer", "CREATE", NULL, PEER, NULL, NULL,
-                "BGPPeer peer connects the same node", 0 },
-        { "second peer with a password", PEERS, "BGPPeer", "CREATE", NULL,
-                PEER ",'bfdProfile':'used','password':'a'", NULL, NULL, "BGPPeer peer connects the same node",
+                nullptr, 0 },
+        { "another localPref", BGP_ADVS, "BGPAdvertisement", "CREATE", nullptr, "'aggregationLength':28",
+                nullptr, "BGPAdvertisement stored sets 5", nullptr, 0 },
+        { "another localPref on a node", BGP_ADVS, "BGPAdvertisement", "CREATE", nullptr,
+                "'aggregationLength':28,'nodeSelectors':[{'matchLabels':{'rack':'a'}}]", nullptr,
+                "stored sets 5", nullptr, 0 },
+        { "no conflict with itself", BGP_ADVS, "BGPAdvertisement", "UPDATE", nullptr,
+                NAMED("stored", "'aggregationLength':28"), "", nullptr, nullptr, 0 },
+        { "known alias", BGP_ADVS, "BGPAdvertisement", "CREATE", nullptr, "'communities':['a']", nullptr,
+                nullptr, nullptr, 0 },
+        { "alias of another Community", COMMUNITIES, "Community", "CREATE", nullptr,
+                "'communities':[{'name':'a','value':'1:3'}]", nullptr, "Community names defines too", nullptr,
                 0 },
-        { "missing profile", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'bfdProfile':'x'", NULL, NULL,
+        { "alias in use removed", COMMUNITIES, "Community", "UPDATE", nullptr,
+                NAMED("names", "'communities':[]"), "", nullptr, "makes BGPAdvertisement stored invalid", 0 },
+        { "second peer that shares the session", PEERS, "BGPPeer", "CREATE", nullptr,
+                PEER ",'bfdProfile':'used'", nullptr, nullptr, nullptr, 0 },
+        { "second peer for one router", PEERS, "BGPPeer", "CREATE", nullptr, PEER, nullptr, nullptr,
+                "BGPPeer peer connects the same node", 0 },
+        { "second peer with a password", PEERS, "BGPPeer", "CREATE", nullptr,
+                PEER ",'bfdProfile':'used','password':'a'", nullptr, nullptr,
+                "BGPPeer peer connects the same node", 0 },
+        { "missing profile", PEERS, "BGPPeer", "CREATE", nullptr, PEER ",'bfdProfile':'x'", nullptr, nullptr,
                 "BFDProfile x does not exist", 0 },
-        { "any Secret", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'peerPort':1,'passwordSecret':{'name':'x'}",
-                NULL, NULL, NULL, 0 },
-        { "invalid profile", BFD, "BFDProfile", "CREATE", NULL, "'detectMultiplier':1", NULL,
-                "detectMultiplier", NULL, 0 },
-        { "pool smaller than an aggregate", POOLS, "IPAddressPool", "CREATE", NULL, ADDR("10.9.0.0/29"), NULL,
-                NULL, "makes BGPAdvertisement stored invalid", 0 },
-        { "pool that only BGP advertises", POOLS, "IPAddressPool", "UPDATE", NULL, ADDR("10.9.0.0/27"),
-                ADDR("10.9.0.0/28"), NULL, NULL, 0 },
+        { "any Secret", PEERS, "BGPPeer", "CREATE", nullptr,
+                PEER ",'peerPort':1,'passwordSecret':{'name':'x'}", nullptr, nullptr, nullptr, 0 },
+        { "invalid profile", BFD, "BFDProfile", "CREATE", nullptr, "'detectMultiplier':1", nullptr,
+                "detectMultiplier", nullptr, 0 },
+        { "pool smaller than an aggregate", POOLS, "IPAddressPool", "CREATE", nullptr, ADDR("10.9.0.0/29"),
+                nullptr, nullptr, "makes BGPAdvertisement stored invalid", 0 },
+        { "pool that only BGP advertises", POOLS, "IPAddressPool", "UPDATE", nullptr, ADDR("10.9.0.0/27"),
+                ADDR("10.9.0.0/28"), nullptr, nullptr, 0 },
 };
 
 TEST(checks_bgp_objects_against_others, .rows = ARRAY_LEN(bgp_cross_rows))
@@ -549,16 +560,16 @@ static void add_node_report(struct fixture *w)
                 &(struct object_text){ NS, "speaker-n1", 1,
                         "'annotations':{'metallb.io/node-report':'{\\'v\\':2,\\'links\\':[{\\'n\\':\\'e\\',"
                         "\\'mac\\':\\'02:00:00:00:00:01\\',\\'nets\\':[\\'10.0.0.0/16\\']}]}'}",
-                        NULL, NULL });
+                        nullptr, nullptr });
 }
 
 static const struct row announcement_rows[] = {
-        { "a pool without an L2Advertisement", POOLS, "IPAddressPool", "UPDATE", NULL,
-                "'addresses':['10.0.5.0/28']", "'addresses':['10.0.5.0/28']", NULL, "not announced", 0 },
-        { "an L2Advertisement without a pool", L2ADVS, "L2Advertisement", "CREATE", NULL,
-                "'ipAddressPools':['zz']", NULL, NULL, "not fully effective", 0 },
-        { "a pool outside the subnets", POOLS, "IPAddressPool", "CREATE", NULL, "'addresses':['10.9.5.0/28']",
-                NULL, NULL, "subnet", 0 },
+        { "a pool without an L2Advertisement", POOLS, "IPAddressPool", "UPDATE", nullptr,
+                "'addresses':['10.0.5.0/28']", "'addresses':['10.0.5.0/28']", nullptr, "not announced", 0 },
+        { "an L2Advertisement without a pool", L2ADVS, "L2Advertisement", "CREATE", nullptr,
+                "'ipAddressPools':['zz']", nullptr, nullptr, "not fully effective", 0 },
+        { "a pool outside the subnets", POOLS, "IPAddressPool", "CREATE", nullptr,
+                "'addresses':['10.9.5.0/28']", nullptr, nullptr, "subnet", 0 },
 };
 
 TEST(warns_about_announcements_only_with_speakers, .rows = ARRAY_LEN(announcement_rows))
@@ -571,7 +582,7 @@ TEST(warns_about_announcements_only_with_speakers, .rows = ARRAY_LEN(announcemen
         fill_snapshot(&w);
         check_row(&row, &w.snapshot);
         w.snapshot.speakers_disabled = true;
-        row.warning = NULL;
+        row.warning = nullptr;
         check_row(&row, &w.snapshot);
         fixture_fini(&w);
 }
@@ -580,7 +591,7 @@ TEST(warns_about_announcements_only_with_speakers, .rows = ARRAY_LEN(announcemen
 TEST(validates_without_cluster_state, .rows = ARRAY_LEN(pool_rows))
 {
         const struct webhook_snapshot w = { .ns = NS, .lb_class = "" };
-        struct review_response a = { .tree = NULL };
+        struct review_response a = { .tree = nullptr };
 
         run_review(&a, &pool_rows[_i], &w);
         if (!pool_rows[_i].denial)
@@ -590,10 +601,11 @@ TEST(validates_without_cluster_state, .rows = ARRAY_LEN(pool_rows))
 
 TEST(denies_deleting_used_bfd_profile)
 {
-        const struct row row = { "", BFD, "BFDProfile", "DELETE", NULL, NULL, "{'metadata':{'name':'used'}}",
-                "BGPPeer \"peer\" uses it; remove its spec.bfdProfile first", NULL, 0 };
-        CLEANUP(freep) char *text = build_review(&row), *at = NULL;
-        CLEANUP(webhook_review_freep) struct webhook_review *a = NULL;
+        const struct row row = { "", BFD, "BFDProfile", "DELETE", nullptr, nullptr,
+                "{'metadata':{'name':'used'}}", "BGPPeer \"peer\" uses it; remove its spec.bfdProfile first",
+                nullptr, 0 };
+        CLEANUP(freep) char *text = build_review(&row), *at = nullptr;
+        CLEANUP(webhook_review_freep) struct webhook_review *a = nullptr;
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct fixture w;
         struct err e = { 0 };
@@ -602,7 +614,7 @@ TEST(denies_deleting_used_bfd_profile)
         at = strstr(text, "\"name\":\"new\"");
         /* With an empty request.name, the name is taken from the object. */
         memcpy(at, "\"name\":\"\"   ", 12);
-        at = NULL;
+        at = nullptr;
         ck_assert_int_eq(webhook_review_new(&a, row.path, text, strlen(text), &e), 0);
         ck_assert_uint_eq(webhook_review_required_kinds(a), 1u << WEBHOOK_BGP_PEERS);
         webhook_review_respond(a, &w.snapshot, &out);
@@ -615,44 +627,44 @@ TEST(denies_deleting_used_bfd_profile)
 /* ---- pools that already overlap ---- */
 
 static const struct row existing_overlap_rows[] = {
-        { "the older of two that overlap stays editable", POOLS, "IPAddressPool", "UPDATE", NULL,
+        { "the older of two that overlap stays editable", POOLS, "IPAddressPool", "UPDATE", nullptr,
                 "{'metadata':{'name':'old','creationTimestamp':'1970-01-01T00:00:10Z'},'spec':{'addresses':['10.5.0.0/"
                 "24'],'autoAssign':false}}",
                 "{'metadata':{'name':'old','creationTimestamp':'1970-01-01T00:00:10Z'},'spec':{'addresses':['10.5.0.0/"
                 "24']}}",
-                NULL, NO_L2ADV, 0 },
-        { "the younger one is told", POOLS, "IPAddressPool", "UPDATE", NULL,
+                nullptr, NO_L2ADV, 0 },
+        { "the younger one is told", POOLS, "IPAddressPool", "UPDATE", nullptr,
                 "{'metadata':{'name':'young','creationTimestamp':'1970-01-01T00:00:20Z'},'spec':{'addresses':['10.5.0.9/"
                 "32'],'autoAssign':false}}",
                 "{'metadata':{'name':'young','creationTimestamp':'1970-01-01T00:00:20Z'},'spec':{'addresses':['10.5.0.9/"
                 "32']}}",
-                NULL, "young overlaps pool old and assigns no IPs", 0 },
-        { "and may be", POOLS, "IPAddressPool", "UPDATE", NULL,
+                nullptr, "young overlaps pool old and assigns no IPs", 0 },
+        { "and may be", POOLS, "IPAddressPool", "UPDATE", nullptr,
                 "{'metadata':{'name':'young','creationTimestamp':'1970-01-01T00:00:20Z'},'spec':{'addresses':['10.6.0.9/"
                 "32']}}",
                 "{'metadata':{'name':'young','creationTimestamp':'1970-01-01T00:00:20Z'},'spec':{'addresses':['10.5.0.9/"
                 "32']}}",
-                NULL, NO_L2ADV, 0 },
-        { "its labels", POOLS, "IPAddressPool", "UPDATE", NULL,
+                nullptr, NO_L2ADV, 0 },
+        { "its labels", POOLS, "IPAddressPool", "UPDATE", nullptr,
                 "{'metadata':{'name':'young','labels':{'a':'b'},'creationTimestamp':'1970-01-01T00:00:20Z'},'spec':{"
                 "'addresses':['10.5.0.9/32']}}",
                 "{'metadata':{'name':'young','creationTimestamp':'1970-01-01T00:00:20Z'},'spec':{'addresses':['10.5.0.9/"
                 "32']}}",
-                NULL, NO_L2ADV, 0 },
-        { "a working one may not be spoilt", POOLS, "IPAddressPool", "UPDATE", NULL,
+                nullptr, NO_L2ADV, 0 },
+        { "a working one may not be spoilt", POOLS, "IPAddressPool", "UPDATE", nullptr,
                 "{'metadata':{'name':'good','creationTimestamp':'1970-01-01T00:00:30Z'},'spec':{'addresses':['10.7.0.0/"
                 "24','10.5.0.7/32']}}",
                 "{'metadata':{'name':'good','creationTimestamp':'1970-01-01T00:00:30Z'},'spec':{'addresses':['10.7.0.0/"
                 "24']}}",
-                "of the older pool \"old\"", NULL, 0 },
-        { "a third that meets only the bad one", POOLS, "IPAddressPool", "CREATE", NULL, ADDR("10.5.1.0/24"),
-                NULL, NULL, NULL, 0 },
-        { "nor may it become another", POOLS, "IPAddressPool", "UPDATE", NULL,
+                "of the older pool \"old\"", nullptr, 0 },
+        { "a third that meets only the bad one", POOLS, "IPAddressPool", "CREATE", nullptr,
+                ADDR("10.5.1.0/24"), nullptr, nullptr, nullptr, 0 },
+        { "nor may it become another", POOLS, "IPAddressPool", "UPDATE", nullptr,
                 "{'metadata':{'name':'good','creationTimestamp':'1970-01-01T00:00:30Z'},'spec':{'addresses':['10.5.0.0/"
                 "24']}}",
                 "{'metadata':{'name':'good','creationTimestamp':'1970-01-01T00:00:30Z'},'spec':{'addresses':['10.7.0.0/"
                 "24']}}",
-                "of the older pool \"old\"", NULL, 0 },
+                "of the older pool \"old\"", nullptr, 0 },
 };
 
 TEST(handles_existing_overlaps, .rows = ARRAY_LEN(existing_overlap_rows))
@@ -660,13 +672,13 @@ TEST(handles_existing_overlaps, .rows = ARRAY_LEN(existing_overlap_rows))
         struct fixture w = { .n = { 0 } };
 
         add(&w, WEBHOOK_POOLS,
-                &(struct object_text){ NS, "old", 10, NULL, "'addresses':['10.5.0.0/24']", NULL });
+                &(struct object_text){ NS, "old", 10, nullptr, "'addresses':['10.5.0.0/24']", nullptr });
         add(&w, WEBHOOK_POOLS,
-                &(struct object_text){ NS, "young", 20, NULL,
+                &(struct object_text){ NS, "young", 20, nullptr,
                         _i == 5 ? "'addresses':['10.5.0.9/32','10.5.1.9/32']" : "'addresses':['10.5.0.9/32']",
-                        NULL });
+                        nullptr });
         add(&w, WEBHOOK_POOLS,
-                &(struct object_text){ NS, "good", 30, NULL, "'addresses':['10.7.0.0/24']", NULL });
+                &(struct object_text){ NS, "good", 30, nullptr, "'addresses':['10.7.0.0/24']", nullptr });
         fill_snapshot(&w);
         check_row(&existing_overlap_rows[_i], &w.snapshot);
         fixture_fini(&w);
@@ -678,16 +690,16 @@ TEST(handles_existing_overlaps, .rows = ARRAY_LEN(existing_overlap_rows))
 #define INGRESS(x) "'loadBalancer':{'ingress':[{'ip':'" x "'}]}"
 
 static const struct {
-        /* The pool's spec before and after the change; updated is NULL for a deletion. */
+        /* The pool's spec before and after the change; updated is nullptr for a deletion. */
         const char *name, *old, *updated;
-        /* Expected substring of the warning; NULL if no warning may mention a Service. */
+        /* Expected substring of the warning; nullptr if no warning may mention a Service. */
         const char *warning;
 } impact_rows[] = {
         { "shrunk below a", ADDR("10.0.0.0/28"), ADDR("10.0.0.4-10.0.0.15"), "of Service default/a;" },
         { "shrunk below both", ADDR("10.0.0.0/28"), ADDR("10.0.0.8/29"), "of Services default/a, other/b;" },
-        { "grown", ADDR("10.0.0.0/28"), ADDR("10.0.0.0/27"), NULL },
-        { "split", ADDR("10.0.0.0/28"), "'addresses':['10.0.0.0/29','10.0.0.8/29']", NULL },
-        { "no longer automatic", ADDR("10.0.0.0/28"), ADDR("10.0.0.0/28") ",'autoAssign':false", NULL },
+        { "grown", ADDR("10.0.0.0/28"), ADDR("10.0.0.0/27"), nullptr },
+        { "split", ADDR("10.0.0.0/28"), "'addresses':['10.0.0.0/29','10.0.0.8/29']", nullptr },
+        { "no longer automatic", ADDR("10.0.0.0/28"), ADDR("10.0.0.0/28") ",'autoAssign':false", nullptr },
         { "pinned to a namespace", ADDR("10.0.0.0/28"),
                 ADDR("10.0.0.0/28") ",'serviceAllocation':{'namespaces':['other']}",
                 "of Service default/a;" },
@@ -696,30 +708,31 @@ static const struct {
                 "of Service other/b;" },
         { "by a label that no namespace has", ADDR("10.0.0.0/28"),
                 ADDR("10.0.0.0/28") ",'serviceAllocation':{'namespaceSelectors':[{'matchLabels':{'team':'none'}}]}",
-                NULL },
+                nullptr },
         { "by service label", ADDR("10.0.0.0/28"), ADDR("10.0.0.0/28") "," SEL("{'matchLabels':{'app':'a'}}"),
                 "of Service other/b;" },
-        { "priority", ADDR("10.0.0.0/28"), ADDR("10.0.0.0/28") ",'serviceAllocation':{'priority':1}", NULL },
-        { "no buggy ones", ADDR("10.0.0.0/28"), ADDR("10.0.0.0/28") ",'avoidBuggyIPs':true", NULL },
-        { "deleted", ADDR("10.0.0.0/28"), NULL, "of Services default/a, other/b;" },
+        { "priority", ADDR("10.0.0.0/28"), ADDR("10.0.0.0/28") ",'serviceAllocation':{'priority':1}",
+                nullptr },
+        { "no buggy ones", ADDR("10.0.0.0/28"), ADDR("10.0.0.0/28") ",'avoidBuggyIPs':true", nullptr },
+        { "deleted", ADDR("10.0.0.0/28"), nullptr, "of Services default/a, other/b;" },
         { "what is lost already is nobody's loss", ADDR("10.0.0.0/28") "," SEL("{'matchLabels':{'app':'c'}}"),
-                ADDR("10.0.0.8/29"), NULL },
+                ADDR("10.0.0.8/29"), nullptr },
 };
 
 static void put_services(struct fixture *w)
 {
         add(w, WEBHOOK_SERVICES,
                 &(struct object_text){ "default", "a", 10, "'labels':{'app':'a'}", LB, INGRESS("10.0.0.1") });
-        add(w, WEBHOOK_SERVICES, &(struct object_text){ "other", "b", 20, NULL, LB, INGRESS("10.0.0.5") });
+        add(w, WEBHOOK_SERVICES, &(struct object_text){ "other", "b", 20, nullptr, LB, INGRESS("10.0.0.5") });
         add(w, WEBHOOK_SERVICES,
-                &(struct object_text){ "default", "elsewhere", 5, NULL, LB, INGRESS("10.0.1.1") });
-        add(w, WEBHOOK_SERVICES, &(struct object_text){ "default", "pending", 5, NULL, LB, NULL });
+                &(struct object_text){ "default", "elsewhere", 5, nullptr, LB, INGRESS("10.0.1.1") });
+        add(w, WEBHOOK_SERVICES, &(struct object_text){ "default", "pending", 5, nullptr, LB, nullptr });
         add(w, WEBHOOK_SERVICES,
-                &(struct object_text){ "default", "other-class", 5, NULL, LB ",'loadBalancerClass':'x'",
+                &(struct object_text){ "default", "other-class", 5, nullptr, LB ",'loadBalancerClass':'x'",
                         INGRESS("10.0.0.2") });
         add(w, WEBHOOK_SERVICES,
                 &(struct object_text){
-                        "default", "no-lb", 5, NULL, "'type':'ClusterIP'", INGRESS("10.0.0.3") });
+                        "default", "no-lb", 5, nullptr, "'type':'ClusterIP'", INGRESS("10.0.0.3") });
         fill_snapshot(w);
 }
 
@@ -728,7 +741,7 @@ static char *pool_text(const char *spec)
         struct buf b = BUF_INIT;
 
         if (!spec)
-                return NULL;
+                return nullptr;
         buf_addf(&b, "{'metadata':{'name':'gold','creationTimestamp':'1970-01-01T00:01:40Z'},'spec':{%s}}",
                 spec);
         return buf_take(&b);
@@ -739,8 +752,8 @@ TEST(warns_about_lost_addresses, .rows = ARRAY_LEN(impact_rows))
         CLEANUP(freep)
         char *old = pool_text(impact_rows[_i].old), *updated = pool_text(impact_rows[_i].updated);
         const struct row row = { impact_rows[_i].name, POOLS, "IPAddressPool", updated ? "UPDATE" : "DELETE",
-                NULL, updated, old, NULL, NULL, 0 };
-        struct review_response a = { .tree = NULL };
+                nullptr, updated, old, nullptr, nullptr, 0 };
+        struct review_response a = { .tree = nullptr };
         struct fixture w;
 
         fixture_init(&w);
@@ -771,32 +784,32 @@ static const struct {
         { INGRESS("10.0.0.9") "," HAD("10.0.0.1", TODAY), ADDR("10.0.0.8/29"), ADDR("10.0.0.0/28"),
                 "allows the former IP of Service default/a; to give it back, run `kubectl metallb reclaim -A --at " TODAY
                 "T00:00:00Z`" },
-        { INGRESS("10.0.1.1") "," HAD("10.0.0.1", TODAY), NULL, ADDR("10.0.0.0/28"),
+        { INGRESS("10.0.1.1") "," HAD("10.0.0.1", TODAY), nullptr, ADDR("10.0.0.0/28"),
                 "allows the former IP of Service default/a" },
-        { INGRESS("10.0.0.9") "," HAD("10.0.0.1", TODAY), ADDR("10.0.0.0/28"), ADDR("10.0.0.0/27"), NULL },
-        { INGRESS("10.0.0.9") "," HAD("10.0.2.1", TODAY), ADDR("10.0.0.8/29"), ADDR("10.0.0.0/28"), NULL },
+        { INGRESS("10.0.0.9") "," HAD("10.0.0.1", TODAY), ADDR("10.0.0.0/28"), ADDR("10.0.0.0/27"), nullptr },
+        { INGRESS("10.0.0.9") "," HAD("10.0.2.1", TODAY), ADDR("10.0.0.8/29"), ADDR("10.0.0.0/28"), nullptr },
         { INGRESS("10.0.0.9") "," HAD("10.0.2.1", TODAY), ADDR("10.0.0.8/29"), ADDR("10.0.0.0/29"),
                 "it gets a new IP" },
-        { HAD("10.0.0.1", TODAY), ADDR("10.0.0.8/29"), ADDR("10.0.0.0/28"), NULL },
+        { HAD("10.0.0.1", TODAY), ADDR("10.0.0.8/29"), ADDR("10.0.0.0/28"), nullptr },
 };
 
 TEST(the_warning_for_a_revert_names_reclaim, .rows = ARRAY_LEN(revert_rows))
 {
         CLEANUP(freep)
         char *old = pool_text(revert_rows[_i].old), *updated = pool_text(revert_rows[_i].updated);
-        const struct row row = { "", POOLS, "IPAddressPool", old ? "UPDATE" : "CREATE", NULL, updated, old,
-                NULL, NULL, 0 };
+        const struct row row = { "", POOLS, "IPAddressPool", old ? "UPDATE" : "CREATE", nullptr, updated, old,
+                nullptr, nullptr, 0 };
         const char *warning = revert_rows[_i].warning;
-        struct review_response a = { .tree = NULL };
+        struct review_response a = { .tree = nullptr };
         struct fixture w = { .n = { 0 } };
 
         add(&w, WEBHOOK_SERVICES,
-                &(struct object_text){ "default", "a", 10, NULL, LB, revert_rows[_i].status });
+                &(struct object_text){ "default", "a", 10, nullptr, LB, revert_rows[_i].status });
         fill_snapshot(&w);
         w.snapshot.now_s = 2 * FORMER_IPS_RECENT_S + 60;
         run_review(&a, &row, &w.snapshot);
-        ck_assert_msg(warning ? strstr(a.warnings, warning) != NULL : !strstr(a.warnings, "Service "), "%s",
-                a.warnings);
+        ck_assert_msg(warning ? strstr(a.warnings, warning) != nullptr : !strstr(a.warnings, "Service "),
+                "%s", a.warnings);
         cJSON_Delete(a.tree);
         fixture_fini(&w);
 }
@@ -805,7 +818,8 @@ TEST(the_warning_for_a_revert_names_reclaim, .rows = ARRAY_LEN(revert_rows))
 TEST(each_reverted_change_has_a_warning_of_its_own)
 {
         CLEANUP(freep) char *old = pool_text(ADDR("10.0.0.8/29")), *updated = pool_text(ADDR("10.0.0.0/29"));
-        const struct row row = { "", POOLS, "IPAddressPool", "UPDATE", NULL, updated, old, NULL, NULL, 0 };
+        const struct row row = { "", POOLS, "IPAddressPool", "UPDATE", nullptr, updated, old, nullptr,
+                nullptr, 0 };
         struct review_response a = {};
         struct fixture w = {};
 
@@ -815,7 +829,8 @@ TEST(each_reverted_change_has_a_warning_of_its_own)
 
                 (void)snprintf(status, sizeof(status),
                         INGRESS("10.0.0.%d") "," HAD("10.0.0.%d", "1970-01-0%d"), 8 + i, i, 1 + MAX(i, 1));
-                add(&w, WEBHOOK_SERVICES, &(struct object_text){ "default", name, 10 + i, NULL, LB, status });
+                add(&w, WEBHOOK_SERVICES,
+                        &(struct object_text){ "default", name, 10 + i, nullptr, LB, status });
         }
         fill_snapshot(&w);
         run_review(&a, &row, &w.snapshot);
@@ -1072,9 +1087,9 @@ TEST(warns_about_the_label, .rows = ARRAY_LEN(label_rows))
 /* If many Services are affected, only a few are named, so that the warning fits its size limit. */
 TEST(warning_names_only_oldest_services)
 {
-        const struct row row = { "", POOLS, "IPAddressPool", "DELETE", NULL, NULL, ADDR("10.0.0.0/24"), NULL,
-                NULL, 0 };
-        struct review_response a = { .tree = NULL };
+        const struct row row = { "", POOLS, "IPAddressPool", "DELETE", nullptr, nullptr, ADDR("10.0.0.0/24"),
+                nullptr, nullptr, 0 };
+        struct review_response a = { .tree = nullptr };
         struct fixture w = { .n = { 0 } };
 
         for (int i = 0; i < 12; i++) {
@@ -1084,7 +1099,7 @@ TEST(warning_names_only_oldest_services)
                         name, sizeof(name), "a-rather-long-name-of-a-service-as-charts-make-them-%02d", i);
                 (void)snprintf(ingress, sizeof(ingress), INGRESS("10.0.0.%d"), i);
                 add(&w, WEBHOOK_SERVICES,
-                        &(struct object_text){ "default", name, 100 - i, NULL, LB, ingress });
+                        &(struct object_text){ "default", name, 100 - i, nullptr, LB, ingress });
         }
         fill_snapshot(&w);
         run_review(&a, &row, &w.snapshot);
@@ -1097,20 +1112,20 @@ TEST(warning_names_only_oldest_services)
 
 TEST(warns_about_pools_outside_the_node_subnets)
 {
-        struct row row = { "outside", POOLS, "IPAddressPool", "CREATE", NULL, ADDR("10.9.0.0/24"), NULL, NULL,
-                "IPAddressPool new: 10.9.0.0/24 is outside every node's subnet (10.0.0.0/16)", 0 };
+        struct row row = { "outside", POOLS, "IPAddressPool", "CREATE", nullptr, ADDR("10.9.0.0/24"), nullptr,
+                nullptr, "IPAddressPool new: 10.9.0.0/24 is outside every node's subnet (10.0.0.0/16)", 0 };
         struct fixture w;
 
         fixture_init(&w);
-        add(&w, WEBHOOK_CONFSTATES, &(struct object_text){ NS, "controller", 1, NULL, NULL, NULL });
+        add(&w, WEBHOOK_CONFSTATES, &(struct object_text){ NS, "controller", 1, nullptr, nullptr, nullptr });
         add_node_report(&w);
         fill_snapshot(&w);
         check_row(&row, &w.snapshot);
 
         /* A speaker without a report may be on that subnet. */
-        add(&w, WEBHOOK_CONFSTATES, &(struct object_text){ NS, "speaker-n2", 1, NULL, NULL, NULL });
+        add(&w, WEBHOOK_CONFSTATES, &(struct object_text){ NS, "speaker-n2", 1, nullptr, nullptr, nullptr });
         fill_snapshot(&w);
-        row.warning = NULL;
+        row.warning = nullptr;
         check_row(&row, &w.snapshot);
         fixture_fini(&w);
 }
@@ -1121,11 +1136,11 @@ TEST(pool_for_bgp_may_be_outside_the_node_subnets)
                 enum webhook_kind kind;
                 const char *spec, *warning;
         } steps[] = {
-                { WEBHOOK_BGP_PEERS, PEER, NULL },
+                { WEBHOOK_BGP_PEERS, PEER, nullptr },
                 { WEBHOOK_L2ADVS, "", "outside every node's subnet" },
                 { WEBHOOK_BGP_ADVS, "'ipAddressPools':['gold']", "outside every node's subnet" },
                 { WEBHOOK_BGP_ADVS, "'localPref':-1", "outside every node's subnet" },
-                { WEBHOOK_BGP_ADVS, "", NULL },
+                { WEBHOOK_BGP_ADVS, "", nullptr },
         };
         struct fixture w;
 
@@ -1134,7 +1149,7 @@ TEST(pool_for_bgp_may_be_outside_the_node_subnets)
         for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
                 const char name[] = { (char)('a' + i), '\0' };
 
-                add(&w, steps[i].kind, &(struct object_text){ NS, name, 1, NULL, steps[i].spec, NULL });
+                add(&w, steps[i].kind, &(struct object_text){ NS, name, 1, nullptr, steps[i].spec, nullptr });
                 fill_snapshot(&w);
                 check_row(&(struct row){ name, POOLS, "IPAddressPool", "CREATE",
                                   .object = ADDR("10.9.0.0/24"), .warning = steps[i].warning },
@@ -1149,7 +1164,7 @@ TEST(reports_required_kinds)
                 const char *op, *object, *old;
                 unsigned want;
         } rows[] = {
-                { "CREATE", ADDR("10.9.0.0/24"), NULL, 1u << WEBHOOK_POOLS | 1u << WEBHOOK_L2ADVS },
+                { "CREATE", ADDR("10.9.0.0/24"), nullptr, 1u << WEBHOOK_POOLS | 1u << WEBHOOK_L2ADVS },
                 { "UPDATE", ADDR("10.9.0.0/24"), ADDR("10.9.0.0/24"),
                         1u << WEBHOOK_POOLS | 1u << WEBHOOK_L2ADVS },
                 { "UPDATE", ADDR("10.9.0.0/25"), ADDR("10.9.0.0/24"),
@@ -1167,10 +1182,10 @@ TEST(reports_required_kinds)
                         1u << WEBHOOK_POOLS | 1u << WEBHOOK_L2ADVS },
         };
         for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-                const struct row row = { "", POOLS, "IPAddressPool", rows[i].op, NULL, rows[i].object,
-                        rows[i].old, NULL, NULL, 0 };
+                const struct row row = { "", POOLS, "IPAddressPool", rows[i].op, nullptr, rows[i].object,
+                        rows[i].old, nullptr, nullptr, 0 };
                 CLEANUP(freep) char *text = build_review(&row);
-                CLEANUP(webhook_review_freep) struct webhook_review *a = NULL;
+                CLEANUP(webhook_review_freep) struct webhook_review *a = nullptr;
                 struct err e = { 0 };
 
                 ck_assert_int_eq(webhook_review_new(&a, POOLS, text, strlen(text), &e), 0);
@@ -1186,22 +1201,22 @@ TEST(detects_admitted_pool_changes)
                 const char *op, *object, *old, *extra;
                 bool want;
         } rows[] = {
-                { "CREATE", ADDR("10.9.0.0/24"), NULL, "", true },
-                { "CREATE", ADDR("10.9.0.0/24"), NULL, "'dryRun':true,", false },
-                { "CREATE", ADDR("10.9.0.1"), NULL, "", false },
+                { "CREATE", ADDR("10.9.0.0/24"), nullptr, "", true },
+                { "CREATE", ADDR("10.9.0.0/24"), nullptr, "'dryRun':true,", false },
+                { "CREATE", ADDR("10.9.0.1"), nullptr, "", false },
                 { "UPDATE", ADDR("10.9.0.0/24"), ADDR("10.9.0.0/25"), "", true },
                 { "UPDATE", ADDR("10.9.0.0/24"), ADDR("10.9.0.0/24"), "", false },
                 { "UPDATE", ADDR("10.9.0.0/24"), ADDR("10.9.0.0/25"), "'subResource':'status',", false },
-                { "DELETE", NULL, ADDR("10.9.0.0/25"), "", true },
+                { "DELETE", nullptr, ADDR("10.9.0.0/25"), "", true },
         };
         const struct webhook_snapshot w = { .ns = NS, .lb_class = "" };
 
         for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-                const struct row row = { "", POOLS, "IPAddressPool", rows[i].op, NULL, rows[i].object,
-                        rows[i].old, NULL, NULL, 0 };
+                const struct row row = { "", POOLS, "IPAddressPool", rows[i].op, nullptr, rows[i].object,
+                        rows[i].old, nullptr, nullptr, 0 };
                 CLEANUP(freep) char *text = build_review(&row);
                 CLEANUP(buf_fini) struct buf all = BUF_INIT, out = BUF_INIT;
-                CLEANUP(webhook_review_freep) struct webhook_review *a = NULL;
+                CLEANUP(webhook_review_freep) struct webhook_review *a = nullptr;
                 char *at = strstr(text, "\"uid\"");
                 struct err e = { 0 };
 
@@ -1245,7 +1260,7 @@ static const struct {
 TEST(rejects_malformed_reviews, .rows = ARRAY_LEN(malformed_rows))
 {
         CLEANUP(freep) char *text = strdup(malformed_rows[_i].body);
-        struct webhook_review *a = NULL;
+        struct webhook_review *a = nullptr;
         struct err e = { 0 };
 
         to_json_quotes(text);
@@ -1258,7 +1273,7 @@ TEST(rejects_malformed_reviews, .rows = ARRAY_LEN(malformed_rows))
 TEST(rejects_oversized_reviews)
 {
         CLEANUP(freep) char *text = malloc(WEBHOOK_BODY_MAX + 2);
-        struct webhook_review *a = NULL;
+        struct webhook_review *a = nullptr;
         struct err e = { 0 };
 
         ck_assert_ptr_nonnull(text);
@@ -1280,7 +1295,7 @@ TEST(rejects_truncated_reviews)
         struct err e = { 0 };
 
         for (size_t len = 0; len < strlen(text); len++) {
-                struct webhook_review *a = NULL;
+                struct webhook_review *a = nullptr;
 
                 ck_assert_int_eq(webhook_review_new(&a, POOLS, text, len, &e), ERR_MALFORMED);
         }

@@ -49,8 +49,8 @@ static void add_namespace(struct buf *b, int i)
 
 static struct object *decoded(struct buf *b, object_decode_fn decode)
 {
-        struct object *o = NULL;
-        cJSON *json = NULL;
+        struct object *o = nullptr;
+        cJSON *json = nullptr;
 
         ck_assert_int_eq(json_parse(&json, buf_str(b), b->len), 0);
         ck_assert_int_eq(decode(&o, json), 0);

@@ -57,8 +57,8 @@ static void fixture_init(struct fixture *r)
         ck_assert_int_eq(uv_loop_init(&r->loop), 0);
         r->reg = metrics_new();
         r->api = fake_cluster_new(&r->loop);
-        r->kube = connect_kube(&r->loop, fake_cluster_url(r->api), NULL, r->reg);
-        ck_assert_int_eq(tlsopt_parse(&r->tls, "", "", "", NULL), 0);
+        r->kube = connect_kube(&r->loop, fake_cluster_url(r->api), nullptr, r->reg);
+        ck_assert_int_eq(tlsopt_parse(&r->tls, "", "", "", nullptr), 0);
         fake_cluster_put(r->api, "validatingwebhookconfigurations",
                 "{\"metadata\":{\"name\":\"" WEBHOOK_CONFIG
                 "\"},\"webhooks\":[{\"name\":\"a\",\"clientConfig\":{\"service\":{}}},"
@@ -73,7 +73,7 @@ static void put_secret(struct fixture *r, const struct cert_set *s)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
-        cert_objects_secret_body(&b, NS, "cert", NULL, s);
+        cert_objects_secret_body(&b, NS, "cert", nullptr, s);
         fake_cluster_put(r->api, "secrets", buf_str(&b));
 }
 
@@ -175,7 +175,7 @@ static void send_post(struct tcp_client *c, const char *path, const char *text)
 static void connect_to(struct fixture *r, struct tcp_client *c)
 {
         tcp_client_open(c, &r->loop, webhook_server_port(r->w));
-        ck_assert(tcp_client_handshake(c, NULL));
+        ck_assert(tcp_client_handshake(c, nullptr));
 }
 
 static char *post(struct fixture *r, const char *path, const char *text)
@@ -243,8 +243,8 @@ static const struct {
         const char *method, *resource;
         int fault, times;
 } startup_cases[] = {
-        { "a secret that is empty", true, NULL, "", 0, 0 },
-        { "no secret", false, NULL, "", 0, 0 },
+        { "a secret that is empty", true, nullptr, "", 0, 0 },
+        { "no secret", false, nullptr, "", 0, 0 },
         { "refused at first", true, "PATCH", "secrets", 500, 1 },
         { "may not be read at first", true, "GET", "secrets", 403, 1 },
         { "carried out without an answer", false, "POST", "secrets", FAKE_CLUSTER_LOSE_RESPONSE, 1 },
@@ -289,8 +289,8 @@ TEST(reuses_valid_certificates)
         start_with_valid_certs(&r);
         check_bundles(&r);
         ck_assert_uint_eq(fake_cluster_requests(r.api, "PATCH", "secrets"), 0);
-        ck_assert_uint_eq(fake_cluster_requests(r.api, "POST", NULL), 0);
-        ck_assert_uint_eq(fake_cluster_requests(r.api, "PATCH", NULL), 2);
+        ck_assert_uint_eq(fake_cluster_requests(r.api, "POST", nullptr), 0);
+        ck_assert_uint_eq(fake_cluster_requests(r.api, "PATCH", nullptr), 2);
         fixture_fini(&r);
 }
 
@@ -313,7 +313,7 @@ TEST(cert_includes_configured_service_name, .rows = 2)
         connect_to(&r, &c);
         for (size_t i = 0; i < 2; i++)
                 ck_assert_int_eq(X509_check_host(SSL_get0_peer_certificate(c.ssl),
-                                         i == 0 ? DNS : "webhook-service." NS ".svc", 0, 0, NULL),
+                                         i == 0 ? DNS : "webhook-service." NS ".svc", 0, 0, nullptr),
                         1);
         tcp_client_close(&c);
         ck_assert_uint_eq(fake_cluster_requests(r.api, _i == 0 ? "POST" : "PATCH", "secrets"), 1);
@@ -336,7 +336,7 @@ static bool new_cert_is_stored(void *ctx)
 
 static void wait_renewed(struct fixture *r)
 {
-        CLEANUP(freep) char *before = NULL;
+        CLEANUP(freep) char *before = nullptr;
         const char *now = "";
 
         (void)json_str(json_at(fake_cluster_get(r->api, "secrets", NS, "cert"), "data"), "tls.crt", &now);
@@ -350,7 +350,7 @@ TEST(replaces_invalid_certificates, .rows = 3)
 {
         CLEANUP(cert_set_fini) struct cert_set old = CERT_SET_INIT;
         struct cert_params past = {
-                .dns = DNS, .now_s = (int64_t)time(NULL) - 2 * LIFETIME_S, .lifetime_s = LIFETIME_S
+                .dns = DNS, .now_s = (int64_t)time(nullptr) - 2 * LIFETIME_S, .lifetime_s = LIFETIME_S
         };
         struct cert_set mixed = valid_certs;
         struct fixture r;
@@ -402,8 +402,8 @@ static bool bundle_is_new(void *ctx)
 TEST(rotates_ca_without_downtime)
 {
         CLEANUP(cert_set_fini) struct cert_set next = CERT_SET_INIT;
-        struct cert_params t = { .dns = DNS, .now_s = (int64_t)time(NULL), .lifetime_s = LIFETIME_S };
-        CLEANUP(freep) char *first = NULL, *then = NULL, *before = NULL;
+        struct cert_params t = { .dns = DNS, .now_s = (int64_t)time(nullptr), .lifetime_s = LIFETIME_S };
+        CLEANUP(freep) char *first = nullptr, *then = nullptr, *before = nullptr;
         struct fixture r;
 
         ck_assert_int_eq(cert_generate(&next, &valid_certs, CERT_RENEW_ALL, &t, 3), 0);
@@ -540,7 +540,7 @@ TEST(serves_files, .rows = 2)
         files_write_in(dir, "tls.crt", valid_certs.tls_crt);
         wait_ready(&r);
         expect(&r, REVIEW("CREATE", "p", POOL("p", "10.0.0.0/24"), "null"), "\"allowed\":true");
-        ck_assert_uint_eq(fake_cluster_requests(r.api, "PATCH", NULL), 0);
+        ck_assert_uint_eq(fake_cluster_requests(r.api, "PATCH", nullptr), 0);
         fixture_fini(&r);
         remove_files(dir);
 }
@@ -555,7 +555,7 @@ static bool is_served(void *ctx)
 TEST(expired_cert_file_is_logged_and_reloaded)
 {
         const struct cert_params past = {
-                .dns = DNS, .now_s = (int64_t)time(NULL) - 2 * LIFETIME_S, .lifetime_s = LIFETIME_S
+                .dns = DNS, .now_s = (int64_t)time(nullptr) - 2 * LIFETIME_S, .lifetime_s = LIFETIME_S
         };
         CLEANUP(cert_set_fini) struct cert_set old = CERT_SET_INIT;
         char dir[] = "/tmp/check_webhook.XXXXXX", logged[4096] = "";
@@ -648,7 +648,7 @@ TEST(responds_to_requests)
                 ck_assert_msg(strstr(answer, rows[i].want), "row %zu: %s", i, answer);
         }
         connect_to(&r, &c);
-        tcp_client_expect(&c, "GET " POOLS " HTTP/1.1\r\nHost: x\r\n\r\n", 405, NULL);
+        tcp_client_expect(&c, "GET " POOLS " HTTP/1.1\r\nHost: x\r\n\r\n", 405, nullptr);
         tcp_client_close(&c);
         fixture_fini(&r);
 }
@@ -780,12 +780,12 @@ TEST(closes_during_key_generation)
 
 int main(void)
 {
-        struct cert_params params = { .dns = DNS, .now_s = (int64_t)time(NULL), .lifetime_s = LIFETIME_S };
+        struct cert_params params = { .dns = DNS, .now_s = (int64_t)time(nullptr), .lifetime_s = LIFETIME_S };
         int failed;
 
         keys_pregenerate();
         /* Generate once, before the test processes are forked. */
-        if (cert_generate(&valid_certs, NULL, CERT_RENEW_ALL, &params, 1) < 0)
+        if (cert_generate(&valid_certs, nullptr, CERT_RENEW_ALL, &params, 1) < 0)
                 return 1;
         failed = unit_main((struct unit_options){ .virtual_clock = true, .timeout_s = 60 });
         cert_set_fini(&valid_certs);

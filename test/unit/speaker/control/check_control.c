@@ -57,13 +57,13 @@ static void update(void *self UNUSED, const struct view_change *c)
         unsigned *service = view_service_slot(f.slots, c->service),
                  *claim = view_claim_slot(f.slots, c->service->claims);
 
-        buf_addf(&f.calls, "update %u/%u lost=%d here=%zu;", ++*service, ++*claim, c->lost != NULL,
+        buf_addf(&f.calls, "update %u/%u lost=%d here=%zu;", ++*service, ++*claim, c->lost != nullptr,
                 view_count_endpoints(c->service, "n1"));
 }
 
 static void withdraw(void *self UNUSED, const struct view_change *c)
 {
-        buf_addf(&f.calls, "withdraw %s lost=%d;", announce_reason_name(c->reason), c->lost != NULL);
+        buf_addf(&f.calls, "withdraw %s lost=%d;", announce_reason_name(c->reason), c->lost != nullptr);
 }
 
 static void ignore(void *self UNUSED)
@@ -132,7 +132,7 @@ static void setup(void)
 {
         static const struct control_announcer_ops ops = { stub_open, stub_close, on_object, on_synced,
                 on_pod_uid, ignore, update, withdraw, ignore, deadline, check_config, ready, leave,
-                on_successor, NULL };
+                on_successor, nullptr };
         struct control_announcer announcers[2] = { [1] = { &ops, &f } };
 
         f = (struct fixture){ .calls = BUF_INIT };
@@ -140,7 +140,7 @@ static void setup(void)
         ck_assert_int_eq(uv_loop_init(&f.loop), 0);
         f.reg = metrics_new();
         f.api = fake_kube_new(&f.loop);
-        f.kube = connect_kube(&f.loop, fake_kube_url(f.api), NULL, f.reg);
+        f.kube = connect_kube(&f.loop, fake_kube_url(f.api), nullptr, f.reg);
         put_service(1);
         f.l2 = l2control_new(&(struct l2control_conf){ .state_file_path = "",
                 .use_memberlist = true,
@@ -166,9 +166,9 @@ static void setup(void)
 
 static void teardown(void)
 {
-        control_close(f.control, ignore, NULL);
+        control_close(f.control, ignore, nullptr);
         fake_run_for(&f.loop, 100);
-        kube_close(f.kube, ignore, NULL);
+        kube_close(f.kube, ignore, nullptr);
         fake_kube_close(f.api);
         fake_finish_loop(&f.loop);
         l2control_free(f.l2);
@@ -241,7 +241,7 @@ TEST(each_announcer_adds_to_readiness_and_errors)
 
 TEST(shutdown_waits_for_every_announcer)
 {
-        control_leave(f.control, on_left, NULL);
+        control_leave(f.control, on_left, nullptr);
         fake_run_for(&f.loop, 500);
         ck_assert_uint_eq(f.n_l2_leaves, 1);
         ck_assert_uint_eq(f.n_left, 0);

@@ -50,7 +50,7 @@ static void fixture_open(struct fixture *w)
         ck_assert_int_eq(uv_loop_init(&w->loop), 0);
         w->conf.reg = metrics_new();
         w->api = fake_kube_new(&w->loop);
-        w->conf.kube = connect_kube(&w->loop, fake_kube_url(w->api), NULL, w->conf.reg);
+        w->conf.kube = connect_kube(&w->loop, fake_kube_url(w->api), nullptr, w->conf.reg);
         ck_assert_int_eq(control_new(&w->control, &w->conf), 0);
         fake_run_for(&w->loop, 1000);
 }

@@ -65,9 +65,9 @@ TEST(template_allows_a_node_as_the_scheduler_does, .rows = ARRAY_LEN(templates))
                 "{'metadata':{'name':'n1','labels':{'lb':'yes','rack':'5'}},'spec':{'taints':[%s]}}",
                 templates[_i].taint);
         CLEANUP(freep) char *text = xstrdup(templates[_i].spec);
-        CLEANUP(json_deletep) cJSON *spec = NULL;
+        CLEANUP(json_deletep) cJSON *spec = nullptr;
 
-        for (char *p = text; (p = strchr(p, '\'')) != NULL;)
+        for (char *p = text; (p = strchr(p, '\'')) != nullptr;)
                 *p = '"';
         spec = literal_json(text);
         ck_assert_int_eq(placement_allows(spec, node_of(node)), templates[_i].allows);

@@ -31,7 +31,7 @@ static void decoded_fini(struct decoded *d)
 
 static struct decoded decode(const char *first, const char *second)
 {
-        const char *const texts[] = { first, second, NULL };
+        const char *const texts[] = { first, second, nullptr };
         struct decoded d = { .n = 0 };
 
         for (; texts[d.n]; d.n++) {
@@ -83,15 +83,15 @@ static const struct {
         const char *own_uid, *first, *second;
         bool deleted;
 } deletions[] = {
-        { "a", PLAIN("a", ""), NULL, false },
-        { "a", PLAIN("a", DELETING), NULL, true },
-        { "a", NULL, NULL, true },
-        { "a", PLAIN("b", ""), NULL, true },
+        { "a", PLAIN("a", ""), nullptr, false },
+        { "a", PLAIN("a", DELETING), nullptr, true },
+        { "a", nullptr, nullptr, true },
+        { "a", PLAIN("b", ""), nullptr, true },
         { "a", PLAIN("b", DELETING), PLAIN("a", ""), false },
-        { NULL, NULL, NULL, false },
-        { NULL, PLAIN("a", ""), NULL, false },
-        { NULL, PLAIN("a", DELETING), NULL, true },
-        { NULL, PLAIN("a", DELETING), PLAIN("b", ""), false },
+        { nullptr, nullptr, nullptr, false },
+        { nullptr, PLAIN("a", ""), nullptr, false },
+        { nullptr, PLAIN("a", DELETING), nullptr, true },
+        { nullptr, PLAIN("a", DELETING), PLAIN("b", ""), false },
 };
 
 TEST(deletion_needs_proof, .rows = ARRAY_LEN(deletions))
@@ -144,7 +144,7 @@ static const struct {
 
 TEST(only_a_recent_creation_or_deletion_proves_a_start, .rows = ARRAY_LEN(starts))
 {
-        CLEANUP(decoded_fini) struct decoded d = decode(starts[_i].pod, NULL);
+        CLEANUP(decoded_fini) struct decoded d = decode(starts[_i].pod, nullptr);
 
         ck_assert_int_eq(pod_proof_is_starting(d.pods[0], STARTED_S + starts[_i].age_s), starts[_i].starting);
 }

@@ -69,7 +69,7 @@ static void fixture_init(struct fixture *f, const char *pod, const char *labels)
         ck_assert_int_eq(uv_loop_init(&f->loop), 0);
         f->api = fake_http_new(&f->loop, on_request, f);
         f->kube = connect_kube(
-                &f->loop, fake_http_url(f->api), &(struct kube_limits){ .max_in_flight = 64 }, NULL);
+                &f->loop, fake_http_url(f->api), &(struct kube_limits){ .max_in_flight = 64 }, nullptr);
         f->reader = pod_reader_new(
                 &(struct pod_reader_conf){ f->kube, "lb", "n1", pod, labels, on_own, on_node, f });
 }
@@ -112,7 +112,7 @@ TEST(own_pod_is_read_while_slow_writes_fill_the_queue)
         fixture_init(&f, "s1", "");
         f.status = 0;
         for (unsigned i = 0; i < 70; i++)
-                ck_assert_int_eq(kube_send(f.kube, NULL, &write), 0);
+                ck_assert_int_eq(kube_send(f.kube, nullptr, &write), 0);
         fake_run_for(&f.loop, 1000);
         f.status = 200;
         pod_reader_read_own(f.reader);

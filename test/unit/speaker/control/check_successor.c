@@ -49,7 +49,7 @@ TEST(deleted_pod_has_a_successor_only_on_a_node_that_wants_one, .rows = ARRAY_LE
         CLEANUP(object_freep)
         struct object *pod = object_from(pod_decode, "{'metadata':{'name':'s1'}%s}", objects[_i].pod);
         const struct successor_evidence e = { node_of(node), SUCCESSOR_POD_DELETED, pod_of(pod), false,
-                NULL };
+                nullptr };
 
         ck_assert_str_eq(
                 successor_verdict_text(successor_judge(&e)), successor_verdict_text(objects[_i].verdict));
@@ -63,7 +63,7 @@ TEST(node_that_is_deleted_gets_no_successor)
         ck_assert_int_eq(successor_judge(&(struct successor_evidence){ .node = node_of(node) }),
                 SUCCESSOR_NODE_LEAVES);
         ck_assert_int_eq(
-                successor_judge(&(struct successor_evidence){ .node = NULL }), SUCCESSOR_NODE_LEAVES);
+                successor_judge(&(struct successor_evidence){ .node = nullptr }), SUCCESSOR_NODE_LEAVES);
 }
 
 /* ---- the reads ---- */
@@ -74,26 +74,26 @@ struct answer {
 };
 
 static const struct {
-        const char *watched; /* The Pod as a watch has shown it, or NULL. */
+        const char *watched; /* The Pod as a watch has shown it, or nullptr. */
         struct answer pods, daemon_set;
         enum successor_verdict verdict;
         bool waits;
 } exits[] = {
-        { NULL, { 200, LIST(POD(OWNED DELETING)) }, { 200, "{}" }, SUCCESSOR_EXPECTED, false },
-        { NULL, { 200, LIST(POD(OWNED DELETING)) }, { 403, "{}" }, SUCCESSOR_EXPECTED, false },
-        { NULL, { 200, LIST(POD(OWNED DELETING)) }, { 0, "" }, SUCCESSOR_EXPECTED, true },
-        { NULL, { 200, LIST(POD(OWNED DELETING)) }, { 404, "{}" }, SUCCESSOR_DAEMON_SET_DELETED, false },
-        { NULL, { 200, LIST(POD(OWNED DELETING)) }, { 200, POD(DELETING) }, SUCCESSOR_DAEMON_SET_DELETED,
+        { nullptr, { 200, LIST(POD(OWNED DELETING)) }, { 200, "{}" }, SUCCESSOR_EXPECTED, false },
+        { nullptr, { 200, LIST(POD(OWNED DELETING)) }, { 403, "{}" }, SUCCESSOR_EXPECTED, false },
+        { nullptr, { 200, LIST(POD(OWNED DELETING)) }, { 0, "" }, SUCCESSOR_EXPECTED, true },
+        { nullptr, { 200, LIST(POD(OWNED DELETING)) }, { 404, "{}" }, SUCCESSOR_DAEMON_SET_DELETED, false },
+        { nullptr, { 200, LIST(POD(OWNED DELETING)) }, { 200, POD(DELETING) }, SUCCESSOR_DAEMON_SET_DELETED,
                 false },
-        { NULL, { 200, LIST(POD(OWNED DELETING)) }, { 200, TEMPLATE("") }, SUCCESSOR_EXPECTED, false },
-        { NULL, { 200, LIST(POD(OWNED DELETING)) }, { 200, TEMPLATE("'nodeSelector':{'lb':'yes'}") },
+        { nullptr, { 200, LIST(POD(OWNED DELETING)) }, { 200, TEMPLATE("") }, SUCCESSOR_EXPECTED, false },
+        { nullptr, { 200, LIST(POD(OWNED DELETING)) }, { 200, TEMPLATE("'nodeSelector':{'lb':'yes'}") },
                 SUCCESSOR_NODE_NOT_SELECTED, false },
-        { NULL, { 200, LIST(POD(OWNED DELETING)) }, { 200, "{" }, SUCCESSOR_EXPECTED, false },
-        { NULL, { 200, LIST(POD(DELETING)) }, { 404, "{}" }, SUCCESSOR_EXPECTED, false },
-        { NULL, { 200, LIST("{'metadata':{'name':'s1','uid':'next'}" DISRUPTION("True") "}") }, { 0, "" },
+        { nullptr, { 200, LIST(POD(OWNED DELETING)) }, { 200, "{" }, SUCCESSOR_EXPECTED, false },
+        { nullptr, { 200, LIST(POD(DELETING)) }, { 404, "{}" }, SUCCESSOR_EXPECTED, false },
+        { nullptr, { 200, LIST("{'metadata':{'name':'s1','uid':'next'}" DISRUPTION("True") "}") }, { 0, "" },
                 SUCCESSOR_EXPECTED, false },
-        { NULL, { 0, "" }, { 0, "" }, SUCCESSOR_UNPROVEN, true },
-        { NULL, { 500, "{}" }, { 0, "" }, SUCCESSOR_UNPROVEN, false },
+        { nullptr, { 0, "" }, { 0, "" }, SUCCESSOR_UNPROVEN, true },
+        { nullptr, { 500, "{}" }, { 0, "" }, SUCCESSOR_UNPROVEN, false },
         { POD(OWNED), { 200, LIST(POD(OWNED)) }, { 0, "" }, SUCCESSOR_POD_NOT_DELETED, false },
         { POD(OWNED), { 0, "" }, { 200, "{}" }, SUCCESSOR_UNPROVEN, true },
         { POD(OWNED), { 200, LIST("") }, { 404, "{}" }, SUCCESSOR_DAEMON_SET_DELETED, false },
@@ -118,7 +118,7 @@ static void reply(struct fake_conn *c, struct answer a)
         char body[512];
 
         (void)snprintf(body, sizeof(body), "%s", a.body);
-        for (char *p = body; (p = strchr(p, '\'')) != NULL;)
+        for (char *p = body; (p = strchr(p, '\'')) != nullptr;)
                 *p = '"';
         if (a.status != 0)
                 fake_reply(c, a.status, "", body);
@@ -154,7 +154,8 @@ static void ignore(void *ctx UNUSED)
 TEST(verdict_comes_as_soon_as_the_evidence_allows, .rows = ARRAY_LEN(exits))
 {
         CLEANUP(object_freep)
-        struct object *watched = exits[_i].watched ? object_from(pod_decode, "%s", exits[_i].watched) : NULL;
+        struct object *watched =
+                exits[_i].watched ? object_from(pod_decode, "%s", exits[_i].watched) : nullptr;
         const struct informer_conf conf = { .type = &resource_nodes,
                 .decode = node_decode,
                 .on_change = ignore_change,
@@ -169,15 +170,15 @@ TEST(verdict_comes_as_soon_as_the_evidence_allows, .rows = ARRAY_LEN(exits))
         memset(&f, 0, sizeof(f));
         f.row = _i;
         ck_assert_int_eq(uv_loop_init(&f.loop), 0);
-        api = fake_http_new(&f.loop, on_request, NULL);
-        kube = connect_kube(&f.loop, fake_http_url(api), NULL, NULL);
+        api = fake_http_new(&f.loop, on_request, nullptr);
+        kube = connect_kube(&f.loop, fake_http_url(api), nullptr, nullptr);
         ck_assert_int_eq(informer_new(&nodes, kube, &conf), 0);
         cache = nodes;
         l = successor_lookup_new(
-                &(struct successor_lookup_conf){ kube, "lb", "n1", "s1", "", &cache, on_verdict, NULL });
+                &(struct successor_lookup_conf){ kube, "lb", "n1", "s1", "", &cache, on_verdict, nullptr });
         successor_lookup_set_own_uid(l, "own");
         successor_lookup_set_own_uid(l, "next");
-        successor_lookup_on_pod(l, NULL, watched);
+        successor_lookup_on_pod(l, nullptr, watched);
         fake_run_for(&f.loop, 500);
 
         start_ms = uv_now(&f.loop);
@@ -188,9 +189,9 @@ TEST(verdict_comes_as_soon_as_the_evidence_allows, .rows = ARRAY_LEN(exits))
         ck_assert_int_eq(f.verdict_ms - start_ms > POD_READER_OWN_MS / 2, exits[_i].waits);
         ck_assert_uint_le(f.verdict_ms - start_ms, POD_READER_OWN_MS + 100);
 
-        successor_lookup_close(l, NULL, NULL);
-        informer_close(nodes, NULL, NULL);
-        kube_close(kube, NULL, NULL);
+        successor_lookup_close(l, nullptr, nullptr);
+        informer_close(nodes, nullptr, nullptr);
+        kube_close(kube, nullptr, nullptr);
         fake_http_close(api);
         fake_finish_loop(&f.loop);
 }

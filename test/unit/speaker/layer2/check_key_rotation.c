@@ -55,7 +55,7 @@ static void on_event(void *ctx UNUSED, const struct dataplane_event *ev UNUSED)
 
 static void on_closed(void *ctx)
 {
-        ((struct fixture *)ctx)->dataplane = NULL;
+        ((struct fixture *)ctx)->dataplane = nullptr;
 }
 
 /* Reads the secret "first", as a speaker does at startup. */

@@ -16,7 +16,7 @@ static const struct {
         const char *text;
         unsigned starts;
 } files[] = {
-        { NULL, 1 },
+        { nullptr, 1 },
         { PREFIX "1 1735689599\n", 2 },
         { PREFIX "4 1735689001\n", 5 },
         { PREFIX "4 1735689000\n", 2 }, /* The last start was long enough ago to reset the count. */

@@ -79,7 +79,7 @@ static void fixture_init(struct fixture *r, const char *node)
         log_set_fd(open("/dev/null", O_WRONLY));
         ck_assert_int_eq(uv_loop_init(&r->loop), 0);
         r->api = fake_kube_new(&r->loop);
-        r->kube = connect_kube(&r->loop, fake_kube_url(r->api), NULL, NULL);
+        r->kube = connect_kube(&r->loop, fake_kube_url(r->api), nullptr, nullptr);
 }
 
 static void fixture_start(struct fixture *r)
@@ -99,7 +99,7 @@ static void fixture_stop(struct fixture *r)
         r->n_closed = 0;
         service_status_close(r->writer, on_closed, r);
         ck_assert(fake_run_until(&r->loop, one_closed, r));
-        r->writer = NULL;
+        r->writer = nullptr;
 }
 
 static void fixture_fini(struct fixture *r)
@@ -198,7 +198,7 @@ TEST(one_object_for_each_service)
         fixture_init(&r, "n1");
         fixture_start(&r);
         service_status_set_owner(r.writer, "speaker-x", "pod-uid");
-        announce(&r, "web", NULL);
+        announce(&r, "web", nullptr);
         expect_writes(&r, ""); /* Nothing is written before service_status_start(). */
         service_status_start(r.writer);
         expect_writes(&r, CREATE);
@@ -210,7 +210,7 @@ TEST(one_object_for_each_service)
         ck_assert_ptr_null(json_at(fake_kube_at(r.api, L2STATUSES, 0), "status.interfaces"));
         ck_assert_str_eq(label(&r, 0, "metallb.io/node"), "n1");
         ck_assert(service_status_exists(r.writer, SERVICE("web", 0)));
-        announce(&r, "web", NULL);
+        announce(&r, "web", nullptr);
         expect_writes(&r, "");
 
         announce(&r, "web", "eth0");
@@ -220,7 +220,7 @@ TEST(one_object_for_each_service)
                                     json_at(fake_kube_at(r.api, L2STATUSES, 0), "status.interfaces"), 0),
                         "name", ""),
                 "eth0");
-        announce(&r, "web", NULL);
+        announce(&r, "web", nullptr);
         expect_writes(&r, "PATCH servicel2statuses/status; ");
         ck_assert_ptr_null(json_at(fake_kube_at(r.api, L2STATUSES, 0), "status.interfaces"));
 
@@ -240,7 +240,7 @@ static void announce_ips(struct fixture *r, const char *text, const char *writes
         const struct ip_pair ips = ip_pair_parse(text, strlen(text));
         struct ip_pair stored;
 
-        service_status_announce(r->writer, SERVICE("web", 0), &ips, NULL, 0);
+        service_status_announce(r->writer, SERVICE("web", 0), &ips, nullptr, 0);
         expect_writes(r, writes);
         stored = status_read_ips(fake_kube_at(r->api, L2STATUSES, 0));
         ck_assert(ip_pair_equal(&stored, &ips));
@@ -274,8 +274,8 @@ TEST(adopts_objects_after_restart)
                 &r, "l2-c", "n1", "old", ",\"ownerReferences\":[{\"uid\":\"old-pod\"}]" STATUS("n1", "old"));
         put_l2status(&r, "l2-d", "n2", "other", STATUS("n2", "other"));
         fixture_start(&r);
-        announce(&r, "web", NULL);
-        announce(&r, "old", NULL);
+        announce(&r, "web", nullptr);
+        announce(&r, "old", nullptr);
         fake_run_for(&r.loop, 100);
         ck_assert(service_status_exists(r.writer, SERVICE("web", 0)));
         ck_assert(!service_status_exists(r.writer, SERVICE("other", 0)));
@@ -307,7 +307,7 @@ TEST(adopts_legacy_speaker_objects, .rows = 2)
                         : LEGACY_METADATA STATUS("n1", "web"));
         fixture_start(&r);
         service_status_set_owner(r.writer, "speaker-y", "ours");
-        announce(&r, "web", NULL);
+        announce(&r, "web", nullptr);
         service_status_start(r.writer);
         expect_writes(&r, _i == 0 ? "PATCH servicel2statuses; " PATCH : "PATCH servicel2statuses; ");
         ck_assert_str_eq(status(&r, 0, "metadata.name"), "l2-x7kqz");
@@ -328,15 +328,15 @@ TEST(notifies_new_announcements_after_sync)
         fixture_init(&r, "n1");
         put_l2status(&r, "l2-a", "n1", "web", STATUS("n1", "web"));
         fixture_start(&r);
-        announce(&r, "web", NULL);
-        announce(&r, "fresh", NULL);
-        announce(&r, "short", NULL);
+        announce(&r, "web", nullptr);
+        announce(&r, "fresh", nullptr);
+        announce(&r, "short", nullptr);
         service_status_withdraw(r.writer, "default", "short");
         ck_assert(!service_status_is_synced(r.writer));
         ck_assert(fake_run_until(&r.loop, is_synced, &r));
         ck_assert_str_eq(r.notified, "fresh ");
         /* After the sync, callers use service_status_exists() and the callback is not called. */
-        announce(&r, "later", NULL);
+        announce(&r, "later", nullptr);
         fake_run_for(&r.loop, 100);
         ck_assert_str_eq(r.notified, "fresh ");
         fixture_fini(&r);
@@ -356,8 +356,8 @@ TEST(retains_earlier_objects_during_startup)
         fixture_start(&r);
         service_status_start(r.writer);
         expect_writes(&r, "");
-        announce(&r, "web", NULL);
-        announce(&r, "moved", NULL);
+        announce(&r, "web", nullptr);
+        announce(&r, "moved", nullptr);
         /* A Service that this process withdraws has its object deleted immediately. */
         service_status_withdraw(r.writer, "default", "moved");
         expect_writes(&r, "DELETE servicel2statuses; ");
@@ -393,8 +393,8 @@ TEST(logs_when_resource_is_unavailable, .rows = ARRAY_LEN(list_failures))
         put_l2status(&r, "l2-a", "n1", "web", STATUS("n1", "web"));
         fake_kube_fail(r.api, "GET", L2STATUSES, list_failures[_i].status, list_failures[_i].times);
         fixture_start(&r);
-        announce(&r, "web", NULL);
-        announce(&r, "new", NULL);
+        announce(&r, "web", nullptr);
+        announce(&r, "new", nullptr);
         fake_run_for(&r.loop, 15000);
         ck_assert(service_status_is_synced(r.writer) == list_failures[_i].is_synced);
         fake_run_for(&r.loop, 45000);
@@ -416,7 +416,7 @@ TEST(only_persistent_denial_is_logged, .rows = 2)
         fixture_init(&r, "n1");
         log_set_fd(fileno(log));
         fixture_start(&r);
-        announce(&r, "web", NULL);
+        announce(&r, "web", nullptr);
         fake_kube_fail(r.api, "POST", "servicel2statuses", 403, _i == 0 ? 3 : 1000);
         service_status_start(r.writer);
         fake_run_for(&r.loop, 10 * 60000);
@@ -434,7 +434,7 @@ TEST(drift_is_reverted)
 
         fixture_init(&r, "n1");
         fixture_start(&r);
-        announce(&r, "web", NULL);
+        announce(&r, "web", nullptr);
         service_status_start(r.writer);
         expect_writes(&r, CREATE);
         fake_kube_remove(r.api, L2STATUSES, "lb", status(&r, 0, "metadata.name"));
@@ -482,7 +482,7 @@ TEST(slow_watch_causes_no_duplicate_writes)
         fixture_start(&r);
         fake_run_for(&r.loop, 100);
         fake_kube_pause_watches(r.api, true);
-        announce(&r, "web", NULL);
+        announce(&r, "web", nullptr);
         service_status_start(r.writer);
         expect_writes(&r, CREATE);
         announce(&r, "web", "eth0"); /* This write waits until the created object has been observed. */
@@ -492,7 +492,7 @@ TEST(slow_watch_causes_no_duplicate_writes)
         fake_kube_pause_watches(r.api, true);
         service_status_withdraw(r.writer, "default", "web");
         expect_writes(&r, "DELETE servicel2statuses; ");
-        announce(&r, "web", NULL);
+        announce(&r, "web", nullptr);
         expect_writes(&r, "");
         fake_kube_pause_watches(r.api, false);
         expect_writes(&r, CREATE);
@@ -507,7 +507,7 @@ TEST(stale_objects_of_other_nodes_are_deleted_once)
         put_l2status(&r, "l2-dead", "n2", "web", STATUS("n2", "web"));
         put_l2status(&r, "l2-alive", "n2", "api", STATUS("n2", "api"));
         fixture_start(&r);
-        announce(&r, "web", NULL);
+        announce(&r, "web", nullptr);
         service_status_start(r.writer);
         expect_created_and_swept(&r);
         ck_assert_ptr_null(fake_kube_get(r.api, L2STATUSES, "l2-dead"));
@@ -535,18 +535,18 @@ TEST(sweep_names_only_the_newly_announced_services)
 
         fixture_init(&r, "n1");
         fixture_start(&r);
-        announce(&r, "web", NULL);
-        announce(&r, "gone", NULL);
-        announce(&r, "api", NULL);
+        announce(&r, "web", nullptr);
+        announce(&r, "gone", nullptr);
+        announce(&r, "api", nullptr);
         service_status_withdraw(r.writer, "default", "gone");
         service_status_start(r.writer);
         expect_sweep_of(&r, "api", "web");
-        announce(&r, "zoo", NULL);
-        announce(&r, "db", NULL);
+        announce(&r, "zoo", nullptr);
+        announce(&r, "db", nullptr);
         expect_sweep_of(&r, "db", "zoo");
         service_status_withdraw(r.writer, "default", "zoo");
-        announce(&r, "zoo", NULL);
-        announce(&r, "mail", NULL);
+        announce(&r, "zoo", nullptr);
+        announce(&r, "mail", nullptr);
         expect_sweep_of(&r, "mail", "zoo");
         fixture_fini(&r);
 }
@@ -558,7 +558,7 @@ TEST(failed_sweep_is_retried)
         fixture_init(&r, "n1");
         put_l2status(&r, "l2-dead", "n2", "web", STATUS("n2", "web"));
         fixture_start(&r);
-        announce(&r, "web", NULL);
+        announce(&r, "web", nullptr);
         fake_kube_fail(r.api, "GET", "service-name%20in", 500, 1);
         service_status_start(r.writer);
         expect_created_and_swept(&r);
@@ -609,14 +609,14 @@ TEST(long_node_names)
 
         fixture_init(&r, node);
         fixture_start(&r);
-        announce(&r, "web", NULL);
+        announce(&r, "web", nullptr);
         service_status_start(r.writer);
         expect_writes(&r, CREATE);
         ck_assert_uint_eq(strlen(label(&r, 0, "metallb.io/node")), 63);
         ck_assert_str_eq(status(&r, 0, "status.node"), node);
         fixture_stop(&r);
         fixture_start(&r); /* A restarted writer finds the object again. */
-        announce(&r, "web", NULL);
+        announce(&r, "web", nullptr);
         service_status_start(r.writer);
         expect_writes(&r, "");
         ck_assert(service_status_exists(r.writer, SERVICE("web", 0)));
@@ -626,13 +626,13 @@ TEST(long_node_names)
 /* The CRD of MetalLB 0.14 has no status fields for the Service, so only the labels identify it. */
 TEST(works_with_crd_without_service_fields)
 {
-        static const char *const pruned[] = { "serviceName", "serviceNamespace", NULL };
+        static const char *const pruned[] = { "serviceName", "serviceNamespace", nullptr };
         struct fixture r;
 
         fixture_init(&r, "n1");
         fake_kube_prune(r.api, pruned);
         fixture_start(&r);
-        announce(&r, "web", NULL);
+        announce(&r, "web", nullptr);
         service_status_start(r.writer);
         expect_writes(&r, CREATE);
         ck_assert_str_eq(status(&r, 0, "status.serviceName"), "(none)");
@@ -640,7 +640,8 @@ TEST(works_with_crd_without_service_fields)
         expect_writes(&r, PATCH);
         fixture_stop(&r);
 
-        fake_kube_prune(r.api, NULL); /* An upgrade installs the newer CRD together with the new speaker. */
+        /* An upgrade installs the newer CRD together with the new speaker. */
+        fake_kube_prune(r.api, nullptr);
         fixture_start(&r);
         announce(&r, "web", "eth0");
         service_status_start(r.writer);
@@ -671,7 +672,7 @@ TEST(failed_write_is_retried, .rows = ARRAY_LEN(failures))
 
         fixture_init(&r, "n1");
         fixture_start(&r);
-        announce(&r, "web", NULL);
+        announce(&r, "web", nullptr);
         fake_kube_fail(r.api, failures[_i].method, failures[_i].target, failures[_i].status, 1);
         service_status_start(r.writer);
         expect_writes(&r, failures[_i].writes);
@@ -688,7 +689,7 @@ TEST(only_a_failed_creation_shows_that_the_crd_is_missing, .rows = 2)
         fixture_init(&r, "n1");
         log_set_fd(fileno(log));
         fixture_start(&r);
-        announce(&r, "web", NULL);
+        announce(&r, "web", nullptr);
         fake_kube_pause_watches(r.api, true);
         fake_kube_fail(r.api, _i ? "POST" : "PATCH", _i ? "servicel2statuses" : "status", 404, 1);
         service_status_start(r.writer);
@@ -706,13 +707,13 @@ TEST(rejection_affects_only_one_object, .rows = ARRAY_LEN(rejections))
         fixture_init(&r, "n1");
         fixture_start(&r);
         fake_kube_fail(r.api, "POST", "servicel2statuses", rejections[_i], 1);
-        announce(&r, "bad", NULL);
+        announce(&r, "bad", nullptr);
         service_status_start(r.writer);
         expect_writes(&r, "POST servicel2statuses; ");
-        announce(&r, "good", NULL);
+        announce(&r, "good", nullptr);
         expect_writes(&r, CREATE);
         fake_kube_fail(r.api, "POST", "servicel2statuses", rejections[_i], 1);
-        announce(&r, "bad", NULL); /* Announcing again retries the write immediately. */
+        announce(&r, "bad", nullptr); /* Announcing again retries the write immediately. */
         expect_writes(&r, "POST servicel2statuses; ");
         fake_run_for(&r.loop, 9 * 60000);
         ck_assert_str_eq(fake_kube_writes(r.api), "");
@@ -730,12 +731,12 @@ TEST(reverted_write_is_rate_limited, .rows = 2)
         fixture_init(&r, "n1");
         fixture_start(&r);
         fake_kube_fail(r.api, "PATCH", "status", 200, 50);
-        announce(&r, "web", NULL);
+        announce(&r, "web", nullptr);
         service_status_start(r.writer);
         expect_writes(&r, CREATE PATCH);
         fake_kube_fail(r.api, "PATCH", "", 0, 0);
         if (_i == 0) {
-                announce(&r, "web", NULL); /* Announcing again retries the write immediately. */
+                announce(&r, "web", nullptr); /* Announcing again retries the write immediately. */
         } else {
                 fake_run_for(&r.loop, 9 * 60000);
                 ck_assert_str_eq(fake_kube_writes(r.api), "");
@@ -756,17 +757,17 @@ TEST(rejection_retry_skips_in_flight_entries)
         fixture_init(&r, "n1");
         fixture_start(&r);
         fake_kube_fail(r.api, "POST", "servicel2statuses", 422, 1);
-        announce(&r, "bad", NULL);
+        announce(&r, "bad", nullptr);
         service_status_start(r.writer);
         expect_writes(&r, POST);
         service_status_withdraw(r.writer, "default", "bad");
-        announce(&r, "web", NULL);
+        announce(&r, "web", nullptr);
         expect_writes(&r, CREATE);
         for (int s = 0; s < 597; s += 3) /* Use small steps, because one long run may overshoot. */
                 fake_run_for(&r.loop, 3000);
         fake_kube_fail(r.api, "PATCH", "status", 200, 50);
         announce(&r, "web", "eth1");
-        (void)poll(NULL, 0, 5000); /* Advance the clock without running the loop. */
+        (void)poll(nullptr, 0, 5000); /* Advance the clock without running the loop. */
         expect_writes(&r, PATCH);
         fixture_fini(&r);
 }
@@ -780,7 +781,7 @@ TEST(converges_after_withdrawal_at_any_step, .rows = 20)
         fixture_init(&r, "n1");
         fixture_start(&r);
         service_status_start(r.writer);
-        announce(&r, "web", NULL);
+        announce(&r, "web", nullptr);
         for (int i = 0; i < _i; i++)
                 (void)uv_run(&r.loop, UV_RUN_NOWAIT);
         service_status_withdraw(r.writer, "default", "web");
@@ -805,7 +806,7 @@ TEST(closes_at_any_step, .rows = 30)
         fixture_start(&r);
         service_status_set_owner(r.writer, "p", "u");
         announce(&r, "web", "eth0");
-        announce(&r, "api", NULL);
+        announce(&r, "api", nullptr);
         service_status_start(r.writer);
         for (int i = 0; i < _i * 3; i++)
                 (void)uv_run(&r.loop, UV_RUN_NOWAIT);
@@ -820,7 +821,7 @@ TEST(objects_of_other_nodes_stay_unless_exclusive)
         r.is_shared = true;
         put_l2status(&r, "other", "n2", "web", "");
         fixture_start(&r);
-        announce(&r, "web", NULL);
+        announce(&r, "web", nullptr);
         service_status_start(r.writer);
         expect_writes(&r, CREATE);
         fixture_fini(&r);
@@ -836,7 +837,7 @@ TEST(object_of_a_deleted_service_does_not_count_for_its_successor)
         ck_assert(fake_run_until(&r.loop, is_synced, &r));
         ck_assert(service_status_exists(r.writer, SERVICE("web", 0)));
         ck_assert(!service_status_exists(r.writer, SERVICE("web", INT64_MAX)));
-        announce(&r, "web", NULL);
+        announce(&r, "web", nullptr);
         ck_assert(service_status_exists(r.writer, SERVICE("web", INT64_MAX)));
         fixture_fini(&r);
 }
@@ -848,11 +849,11 @@ TEST(object_is_replaced_if_the_service_has_another_uid)
 
         fixture_init(&r, "n1");
         fixture_start(&r);
-        announce(&r, "web", NULL);
+        announce(&r, "web", nullptr);
         service_status_start(r.writer);
         expect_writes(&r, CREATE);
         ck_assert(!service_status_exists(r.writer, &successor));
-        service_status_announce(r.writer, &successor, &no_ips, NULL, 0);
+        service_status_announce(r.writer, &successor, &no_ips, nullptr, 0);
         expect_writes(&r, "DELETE servicel2statuses; " CREATE);
         ck_assert(service_status_exists(r.writer, &successor));
         fixture_fini(&r);
@@ -871,7 +872,7 @@ TEST(restart_notifies_only_a_recreated_service, .rows = ARRAY_LEN(restarts))
 
         fixture_init(&r, "n1");
         fixture_start(&r);
-        announce(&r, "web", NULL);
+        announce(&r, "web", nullptr);
         service_status_start(r.writer);
         expect_writes(&r, CREATE);
         fixture_stop(&r);
@@ -879,8 +880,8 @@ TEST(restart_notifies_only_a_recreated_service, .rows = ARRAY_LEN(restarts))
 
         r.notified[0] = '\0';
         fixture_start(&r);
-        service_status_announce(r.writer, &web, &no_ips, NULL, 0);
-        announce(&r, "legacy", NULL);
+        service_status_announce(r.writer, &web, &no_ips, nullptr, 0);
+        announce(&r, "legacy", nullptr);
         ck_assert(fake_run_until(&r.loop, is_synced, &r));
         ck_assert_str_eq(r.notified, restarts[_i].notified);
         fixture_fini(&r);

@@ -9,7 +9,7 @@
 
 static const struct status_object *decode(struct object **o, const char *json)
 {
-        CLEANUP(json_deletep) cJSON *tree = NULL;
+        CLEANUP(json_deletep) cJSON *tree = nullptr;
 
         ck_assert_msg(json_parse(&tree, json, strlen(json)) == 0, "%s", json);
         ck_assert_int_eq(l2status_kind.decode(o, tree), 0);
@@ -24,22 +24,22 @@ static const struct {
         const char *interfaces[4];
         bool has_status, is_sorted;
 } statuses[] = {
-        { "{\"metadata\":{\"name\":\"l2-x\"}}", { NULL }, false, true },
-        { "{\"metadata\":{\"name\":\"l2-x\"},\"status\":{}}", { NULL }, false, true },
-        { NAMED "}}", { NULL }, true, true },
-        { NAMED ",\"interfaces\":[]}}", { NULL }, true, true },
+        { "{\"metadata\":{\"name\":\"l2-x\"}}", { nullptr }, false, true },
+        { "{\"metadata\":{\"name\":\"l2-x\"},\"status\":{}}", { nullptr }, false, true },
+        { NAMED "}}", { nullptr }, true, true },
+        { NAMED ",\"interfaces\":[]}}", { nullptr }, true, true },
         { NAMED ",\"interfaces\":[{\"name\":\"eth0\"},{\"name\":\"eth1\"}]}}", { "eth0", "eth1" }, true,
                 true },
         { NAMED ",\"interfaces\":[{\"name\":\"eth1\"},{\"name\":\"eth0\"}]}}", { "eth0", "eth1" }, true,
                 false },
         { NAMED ",\"interfaces\":[{\"name\":\"eth0\"},{\"name\":\"eth0\"}]}}", { "eth0", "eth0" }, true,
                 false },
-        { NAMED ",\"interfaces\":\"eth0\"}}", { NULL }, true, true },
+        { NAMED ",\"interfaces\":\"eth0\"}}", { nullptr }, true, true },
 };
 
 TEST(reads_a_status, .rows = ARRAY_LEN(statuses))
 {
-        CLEANUP(object_freep) struct object *o = NULL;
+        CLEANUP(object_freep) struct object *o = nullptr;
         const struct status_object *s = decode(&o, statuses[_i].json);
         size_t n = 0;
 
@@ -58,7 +58,7 @@ TEST(reads_a_status, .rows = ARRAY_LEN(statuses))
 
 TEST(identity_falls_back_to_labels)
 {
-        CLEANUP(object_freep) struct object *without = NULL, *with = NULL;
+        CLEANUP(object_freep) struct object *without = nullptr, *with = nullptr;
         const struct status_object *s = decode(&without, LABELLED "}}");
 
         ck_assert(!s->status_names_service &&
@@ -74,7 +74,7 @@ TEST(hashes_distinguish_values)
                                  *const ba[] = { "eth1", "eth0" };
 
         ck_assert(status_object_hash_names(a, 1) != status_object_hash_names(b, 1));
-        ck_assert(status_object_hash_names(a, 1) != status_object_hash_names(NULL, 0));
+        ck_assert(status_object_hash_names(a, 1) != status_object_hash_names(nullptr, 0));
         ck_assert(status_object_hash_names(ab, 2) == status_object_hash_names(ba, 2));
         ck_assert(status_object_hash_identity("a", "b", "c") != status_object_hash_identity("ab", "", "c"));
         ck_assert(status_object_hash_identity("a", "b", "c") != status_object_hash_identity("a", "c", "b"));
@@ -85,11 +85,11 @@ TEST(reads_owners)
         static const struct {
                 const char *owners;
                 const char *uid;
-        } cases[] = { { "[{\"uid\":\"u1\"}]", "u1" }, { "[{\"uid\":\"u1\"},{\"uid\":\"u2\"}]", NULL },
-                { "[]", NULL }, { "\"x\"", NULL } };
+        } cases[] = { { "[{\"uid\":\"u1\"}]", "u1" }, { "[{\"uid\":\"u1\"},{\"uid\":\"u2\"}]", nullptr },
+                { "[]", nullptr }, { "\"x\"", nullptr } };
 
         for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-                CLEANUP(object_freep) struct object *o = NULL;
+                CLEANUP(object_freep) struct object *o = nullptr;
                 CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
                 buf_addf(&b, "{\"metadata\":{\"name\":\"x\",\"ownerReferences\":%s}}", cases[i].owners);
@@ -106,8 +106,8 @@ TEST(request_bodies_round_trip)
                 "a-node.with-a-name.that-is.longer.than-any-label.may-be.example.com.x";
         const struct status_object_desired a = { &l2status_kind, long_node, "default", "web", 0xf00dcafe,
                 ip_pair_parse("::1", 3), names, 2 };
-        CLEANUP(json_deletep) cJSON *body = NULL;
-        CLEANUP(object_freep) struct object *o = NULL;
+        CLEANUP(json_deletep) cJSON *body = nullptr;
+        CLEANUP(object_freep) struct object *o = nullptr;
         CLEANUP(buf_fini) struct buf b = BUF_INIT, status = BUF_INIT;
         const struct status_object *s;
         char value[LABEL_VALUE_MAX];
@@ -142,7 +142,7 @@ TEST(request_bodies_round_trip)
 TEST(no_interfaces_removes_the_list)
 {
         const struct status_object_desired desired = { &l2status_kind, "n1", "a", "b", 1,
-                ip_pair_parse("::1", 3), NULL, 0 };
+                ip_pair_parse("::1", 3), nullptr, 0 };
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
         status_object_status_patch(&b, &desired);

@@ -24,8 +24,8 @@ static const struct {
           "::3 (taken away by the configuration at ",
                 "Most recent first: ::1, ::2, ::3" },
         { "::1, a temporary replacement", "Most recent first: ::1" },
-        { "", NULL },
-        { " , 192.0.2.1/24 192.0.2 x192.0.2.1", NULL },
+        { "", nullptr },
+        { " , 192.0.2.1/24 192.0.2 x192.0.2.1", nullptr },
         { ",::1,other words 192.0.2.1 ", "Most recent first: ::1, 192.0.2.1" },
         { "::1 ::2 ::3 ::4 ::5 0.0.0.1 0.0.0.2 0.0.0.3 0.0.0.4 0.0.0.5",
                 "Most recent first: ::1, ::2, ::3, ::4, 0.0.0.1, 0.0.0.2, 0.0.0.3, 0.0.0.4" },
@@ -41,8 +41,8 @@ TEST(parses_stored_messages, .rows = ARRAY_LEN(rows))
 
 TEST(reads_the_cause_and_the_time)
 {
-        static const char *const names[] = { "configuration", "request", "type", NULL, "sharing", "status",
-                "reclaim", NULL };
+        static const char *const names[] = { "configuration", "request", "type", nullptr, "sharing", "status",
+                "reclaim", nullptr };
         const struct former_ips l = former_ips_parse(FORMAT_2);
 
         ck_assert_uint_eq(l.n, ARRAY_LEN(names));

@@ -17,21 +17,22 @@ static const struct {
         char *env[4];
         const char *url, *source;
 } choices[] = {
-        { true, "api", NULL, { NULL }, "", NULL },
-        { true, "api", NULL, { ENV("HTTPS_PROXY=" P) }, P, "HTTPS_PROXY" },
-        { true, "api", NULL, { ENV("https_proxy=x"), ENV("HTTPS_PROXY=" P) }, P, "HTTPS_PROXY" },
-        { true, "api", NULL, { ENV("HTTPS_PROXY="), ENV("https_proxy=" P) }, P, "https_proxy" },
-        { true, "api", NULL, { ENV("HTTP_PROXY=" P), ENV("HTTPS_PROXY_2=" P) }, "", NULL },
-        { true, "api", NULL, { ENV("ALL_PROXY=" P), ENV("all_proxy=" P) }, "", NULL },
-        { false, "api", NULL, { ENV("HTTPS_PROXY=" P) }, "", NULL },
-        { false, "api", NULL, { ENV("http_proxy=x"), ENV("HTTP_PROXY=" P) }, P, "HTTP_PROXY" },
-        { true, "api", NULL, { ENV("HTTPS_PROXY=" P), ENV("no_proxy=api") }, "", NULL },
-        { true, "api", NULL, { ENV("HTTPS_PROXY=" P), ENV("no_proxy=api"), ENV("NO_PROXY=x") }, P,
+        { true, "api", nullptr, { nullptr }, "", nullptr },
+        { true, "api", nullptr, { ENV("HTTPS_PROXY=" P) }, P, "HTTPS_PROXY" },
+        { true, "api", nullptr, { ENV("https_proxy=x"), ENV("HTTPS_PROXY=" P) }, P, "HTTPS_PROXY" },
+        { true, "api", nullptr, { ENV("HTTPS_PROXY="), ENV("https_proxy=" P) }, P, "https_proxy" },
+        { true, "api", nullptr, { ENV("HTTP_PROXY=" P), ENV("HTTPS_PROXY_2=" P) }, "", nullptr },
+        { true, "api", nullptr, { ENV("ALL_PROXY=" P), ENV("all_proxy=" P) }, "", nullptr },
+        { false, "api", nullptr, { ENV("HTTPS_PROXY=" P) }, "", nullptr },
+        { false, "api", nullptr, { ENV("http_proxy=x"), ENV("HTTP_PROXY=" P) }, P, "HTTP_PROXY" },
+        { true, "api", nullptr, { ENV("HTTPS_PROXY=" P), ENV("no_proxy=api") }, "", nullptr },
+        { true, "api", nullptr, { ENV("HTTPS_PROXY=" P), ENV("no_proxy=api"), ENV("NO_PROXY=x") }, P,
                 "HTTPS_PROXY" },
-        { true, "api", NULL, { ENV("HTTPS_PROXY=" P), ENV("no_proxy=x"), ENV("NO_PROXY=api") }, "", NULL },
-        { true, "api", NULL, { ENV("HTTPS_PROXY=ftp://unused"), ENV("NO_PROXY=api") }, "", NULL },
+        { true, "api", nullptr, { ENV("HTTPS_PROXY=" P), ENV("no_proxy=x"), ENV("NO_PROXY=api") }, "",
+                nullptr },
+        { true, "api", nullptr, { ENV("HTTPS_PROXY=ftp://unused"), ENV("NO_PROXY=api") }, "", nullptr },
         { true, "api", P, { ENV("HTTPS_PROXY=x"), ENV("NO_PROXY=*") }, P, "proxy-url" },
-        { true, "127.0.0.1", P, { NULL }, P, "proxy-url" },
+        { true, "127.0.0.1", P, { nullptr }, P, "proxy-url" },
 };
 
 TEST(source_is_chosen, .rows = ARRAY_LEN(choices))
@@ -40,7 +41,7 @@ TEST(source_is_chosen, .rows = ARRAY_LEN(choices))
                 choices[_i].env };
         struct proxy p;
 
-        ck_assert_int_eq(proxy_select(&p, &q, NULL), 0);
+        ck_assert_int_eq(proxy_select(&p, &q, nullptr), 0);
         ck_assert_str_eq(p.url, choices[_i].url);
         ck_assert_pstr_eq(p.source, choices[_i].source);
 }
@@ -92,43 +93,43 @@ static const struct {
 TEST(no_proxy_is_matched, .rows = ARRAY_LEN(exceptions))
 {
         char list[1200];
-        char *env[] = { ENV("HTTPS_PROXY=" P), list, NULL };
-        const struct proxy_query q = { exceptions[_i].host, "6443", true, NULL, env };
+        char *env[] = { ENV("HTTPS_PROXY=" P), list, nullptr };
+        const struct proxy_query q = { exceptions[_i].host, "6443", true, nullptr, env };
         struct proxy p;
 
         /* The first entry is too long to be a host, and must not hide the others. */
         (void)snprintf(list, sizeof(list), "NO_PROXY=%01000d,%s", 0, exceptions[_i].no_proxy);
-        ck_assert_int_eq(proxy_select(&p, &q, NULL), 0);
+        ck_assert_int_eq(proxy_select(&p, &q, nullptr), 0);
         ck_assert_msg(!p.source == exceptions[_i].is_direct, "%s with %s", q.host, exceptions[_i].no_proxy);
 }
 
 static const struct {
-        const char *text, *url, *userinfo; /* `url` is NULL if `text` is invalid. */
+        const char *text, *url, *userinfo; /* `url` is nullptr if `text` is invalid. */
 } urls[] = {
-        { "p", "http://p:80", NULL },
-        { "p:3128", "http://p:3128", NULL },
-        { "HTTP://p/", "http://p:80", NULL },
-        { "https://p", "https://p:443", NULL },
-        { "socks5://p", "socks5h://p:1080", NULL },
-        { "socks5h://10.0.0.1:65535", "socks5h://10.0.0.1:65535", NULL },
-        { "http://[fd00::1]:8/x?y", "http://[fd00::1]:8", NULL },
+        { "p", "http://p:80", nullptr },
+        { "p:3128", "http://p:3128", nullptr },
+        { "HTTP://p/", "http://p:80", nullptr },
+        { "https://p", "https://p:443", nullptr },
+        { "socks5://p", "socks5h://p:1080", nullptr },
+        { "socks5h://10.0.0.1:65535", "socks5h://10.0.0.1:65535", nullptr },
+        { "http://[fd00::1]:8/x?y", "http://[fd00::1]:8", nullptr },
         { "http://me:secret@p:1", P, "me:secret" },
         { "me:a@secret%2F@p:1", P, "me:a@secret%2F" },
-        { "http://me:1/secret@p", NULL, NULL },
-        { "http://me:secret", NULL, NULL },
-        { "ftp://me:secret@p", NULL, NULL },
-        { "http://", NULL, NULL },
-        { "p:65536", NULL, NULL },
-        { "fd00::1", NULL, NULL },
-        { "[fd00::1", NULL, NULL },
-        { "[a:b]", NULL, NULL },
-        { "p\n", NULL, NULL },
+        { "http://me:1/secret@p", nullptr, nullptr },
+        { "http://me:secret", nullptr, nullptr },
+        { "ftp://me:secret@p", nullptr, nullptr },
+        { "http://", nullptr, nullptr },
+        { "p:65536", nullptr, nullptr },
+        { "fd00::1", nullptr, nullptr },
+        { "[fd00::1", nullptr, nullptr },
+        { "[a:b]", nullptr, nullptr },
+        { "p\n", nullptr, nullptr },
 };
 
 TEST(url_is_parsed, .rows = ARRAY_LEN(urls))
 {
-        const struct proxy_query q = { "api", "443", true, urls[_i].text, NULL };
-        CLEANUP(freep) char *userinfo = NULL;
+        const struct proxy_query q = { "api", "443", true, urls[_i].text, nullptr };
+        CLEANUP(freep) char *userinfo = nullptr;
         struct err e = { 0 };
         struct proxy p;
 
@@ -138,19 +139,19 @@ TEST(url_is_parsed, .rows = ARRAY_LEN(urls))
                 return;
         }
         ck_assert_str_eq(p.url, urls[_i].url);
-        userinfo = p.userinfo ? strndup(p.userinfo, p.userinfo_len) : NULL;
+        userinfo = p.userinfo ? strndup(p.userinfo, p.userinfo_len) : nullptr;
         ck_assert_pstr_eq(userinfo, urls[_i].userinfo);
 }
 
 TEST(host_length_is_limited)
 {
         char url[400];
-        const struct proxy_query q = { "api", "443", true, url, NULL };
+        const struct proxy_query q = { "api", "443", true, url, nullptr };
         struct proxy p;
 
         for (int n = PROXY_HOST_MAX; n < PROXY_HOST_MAX + 20; n++) {
                 (void)snprintf(url, sizeof(url), "socks5://%0*d:65535", n, 0);
-                ck_assert_int_eq(proxy_select(&p, &q, NULL), n == PROXY_HOST_MAX ? 0 : -EINVAL);
+                ck_assert_int_eq(proxy_select(&p, &q, nullptr), n == PROXY_HOST_MAX ? 0 : -EINVAL);
         }
 }
 

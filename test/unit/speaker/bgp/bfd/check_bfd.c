@@ -83,7 +83,7 @@ static void start_speaker(void)
         static uint64_t seed;
 
         bfd = bfd_new(&router_link_loop, ++seed);
-        client = bfd_client_new(bfd, &target, &settings, on_change, NULL);
+        client = bfd_client_new(bfd, &target, &settings, on_change, nullptr);
 }
 
 static void stop_speaker(void)
@@ -91,7 +91,7 @@ static void stop_speaker(void)
         client = bfd_client_free(client);
         second = bfd_client_free(second);
         if (bfd)
-                bfd_close(TAKE(bfd), NULL, NULL);
+                bfd_close(TAKE(bfd), nullptr, nullptr);
 }
 
 static void expect_up(void)
@@ -232,7 +232,7 @@ TEST(clients_share_a_session)
         start_speaker();
         target.source = router.node;
         settings.receive_interval_ms = 200;
-        second = bfd_client_new(bfd, &target, &settings, on_change, NULL);
+        second = bfd_client_new(bfd, &target, &settings, on_change, nullptr);
         expect_up();
         ck_assert_uint_eq(router.session.remote.required_min_rx_us, 200000);
         second = bfd_client_free(second);
@@ -252,7 +252,7 @@ TEST(two_routers_share_the_port)
         struct bfd_status s;
 
         start_speaker();
-        second = bfd_client_new(bfd, &absent, &settings, on_change, NULL);
+        second = bfd_client_new(bfd, &absent, &settings, on_change, nullptr);
         expect_up();
         bfd_client_status(second, &s);
         ck_assert(s.counters.control_packet_input == 0 && !s.problem[0]);
@@ -272,7 +272,7 @@ static void remove_both(void *ctx UNUSED, bool path_failed UNUSED)
 TEST(a_callback_may_remove_clients)
 {
         start_speaker();
-        second = bfd_client_new(bfd, &target, &settings, remove_both, NULL);
+        second = bfd_client_new(bfd, &target, &settings, remove_both, nullptr);
         run(2000);
         ck_assert(!client && changes == 0);
 }
@@ -295,7 +295,7 @@ TEST(a_stall_of_the_thread_is_no_failure)
                 (void)uv_timer_start(&timer, on_router_timer, STEP_MS, 0);
                 (void)uv_run(&other_loop, UV_RUN_DEFAULT);
         }
-        uv_close((uv_handle_t *)&timer, NULL);
+        uv_close((uv_handle_t *)&timer, nullptr);
         ck_assert(uv_run(&other_loop, UV_RUN_DEFAULT) == 0 && uv_loop_close(&other_loop) == 0);
         run(500);
         ck_assert_uint_eq(failures, 0);

@@ -91,7 +91,7 @@ static void expect_problem(struct bfd_observations o, const char *part)
 
         o.opened_ms = START_MS;
         bfd_problem_describe(text, &s, &o, now);
-        ck_assert_msg(part ? strstr(text, part) != NULL : !text[0], "the problem is \"%s\"", text);
+        ck_assert_msg(part ? strstr(text, part) != nullptr : !text[0], "the problem is \"%s\"", text);
         ck_assert_uint_lt(strlen(text), BFD_PROBLEM_MAX - 1);
 }
 
@@ -232,7 +232,7 @@ TEST(forgets_a_silent_router)
         expect_detection_time(900);
         bring_up();
         ck_assert_int_eq(sent.diag, BFD_DIAG_NONE);
-        expect_problem(nothing, NULL);
+        expect_problem(nothing, nullptr);
 }
 
 TEST(answers_a_poll_without_the_poll_bit)
@@ -395,7 +395,7 @@ TEST(lost_echoes_fail_only_after_one_has_returned)
         s.can_send_echo = settings.echo_mode = true;
         bring_up();
         lose_echoes(19, 50);
-        expect_problem(nothing, NULL);
+        expect_problem(nothing, nullptr);
         lose_echoes(1, 50);
         expect_problem(nothing, "does not return");
         bfd_session_receive_echo(&s);
@@ -409,7 +409,7 @@ TEST(lost_echoes_fail_only_after_one_has_returned)
         lose_echoes(20, 50);
         s.can_send_echo = false;
         ck_assert(!bfd_session_next_echo(&s, now));
-        expect_problem(nothing, NULL);
+        expect_problem(nothing, nullptr);
 }
 
 TEST(merges_settings, .rows = 2)
@@ -426,7 +426,7 @@ TEST(merges_settings, .rows = 2)
 
 TEST(names_each_problem)
 {
-        expect_problem(nothing, NULL);
+        expect_problem(nothing, nullptr);
         expect_problem((struct bfd_observations){ .socket_error = -EADDRINUSE }, "UDP port 3784 is in use");
         expect_problem((struct bfd_observations){ .socket_error = -ENODEV }, "spec.vrf");
         expect_problem((struct bfd_observations){ .refused_ttl = 64 }, "requires 255");

@@ -282,7 +282,7 @@ TEST(fields_reach_the_session)
                 "'holdTime':'30s','keepaliveTime':'4s','connectTime':'6s','ebgpMultiHop':true,"
                 "'dualStackAddressFamily':true,'bfdProfile':'fast'");
         put_config(PEERS, "link", "'myASN':100,'dynamicASN':'external','interface':'fifteen-letters'");
-        start_with(BGP_MODE_FRR, true, NULL);
+        start_with(BGP_MODE_FRR, true, nullptr);
         ck_assert(s->frr_defaults && s->my_asn == 100 && s->local_asn == 7 &&
                 s->remote_as == BGP_REMOTE_AS_FIXED);
         ck_assert(s->address.b[3] == 1 && s->port == 1179 && s->source.b[3] == 8 && s->router_id.b[3] == 9);
@@ -302,7 +302,7 @@ TEST(flag_sets_only_the_default_of_graceful_restart, .rows = 2)
         put_peer(1, "");
         put_peer(2, ",'enableGracefulRestart':true");
         put_peer(3, ",'enableGracefulRestart':false");
-        start_with(BGP_MODE_NATIVE, _i, NULL);
+        start_with(BGP_MODE_NATIVE, _i, nullptr);
         ck_assert(!f.peers[1].settings.frr_defaults);
         ck_assert_int_eq(f.peers[1].settings.restart, _i ? BGP_RESTART_DEFAULT : BGP_RESTART_OFF);
         ck_assert_int_eq(f.peers[2].settings.restart, BGP_RESTART_ALWAYS);
@@ -326,12 +326,12 @@ TEST(only_the_frr_modes_drop_white_space, .rows = 2)
         put_peer(1, ",'password':' a b\\n','vrf':'red '");
         put_peer(2, ",'password':' '");
         put_peer(3, ",'password':'" TEN TEN TEN TEN TEN TEN TEN TEN "\\n'");
-        start_with(_i ? BGP_MODE_FRR_K8S : BGP_MODE_NATIVE, true, NULL);
+        start_with(_i ? BGP_MODE_FRR_K8S : BGP_MODE_NATIVE, true, nullptr);
         ck_assert_str_eq((const char *)s->password, _i ? "a b" : " a b\n");
         ck_assert_str_eq(s->vrf, _i ? "red" : "red ");
         ck_assert_uint_eq(f.peers[2].settings.password_len, 1);
         ck_assert_uint_eq(f.peers[3].settings.password_len, _i ? 80 : 0);
-        ck_assert_int_eq(strstr(stored(STATES), "remove the white space") != NULL, !_i);
+        ck_assert_int_eq(strstr(stored(STATES), "remove the white space") != nullptr, !_i);
 }
 
 TEST(secret_is_followed_while_a_peer_of_this_node_names_it)

@@ -143,7 +143,7 @@ static void remember_valid_peers(void)
 {
         for (size_t i = 0; i < ARRAY_LEN(f.last_valid_peers); i++)
                 if (f.last_valid_peers[i] && !has_invalid_successor(f.last_valid_peers[i]))
-                        f.last_valid_peers[i] = NULL;
+                        f.last_valid_peers[i] = nullptr;
         REFERENCE_FOREACH (peer, &f.walk.store.now, REFERENCE_PEERS) {
                 if (reference_is_valid_peer(&f.walk.store.now, peer) ||
                         !reference_selects_node(peer, own_node()))
@@ -191,7 +191,7 @@ static void record_history(bool is_mistake)
 static void print_change(struct reference_change change)
 {
         const cJSON *object = f.walk.store.now.v[change.kind][change.slot];
-        CLEANUP(freep) char *text = object ? cJSON_PrintUnformatted(object) : NULL;
+        CLEANUP(freep) char *text = object ? cJSON_PrintUnformatted(object) : nullptr;
 
         if (object)
                 printf("%s\n", text);
@@ -223,7 +223,7 @@ static void on_change(struct reference_change change, bool is_mistake)
 {
         const bool is_config = change.kind < REFERENCE_SERVICES;
         const struct object *stored = f.subject.objects[change.kind][change.slot];
-        CLEANUP(object_freep) struct object *old = stored ? object_ref(stored) : NULL;
+        CLEANUP(object_freep) struct object *old = stored ? object_ref(stored) : nullptr;
 
         if (f.is_printed)
                 print_change(change);
@@ -261,7 +261,7 @@ static bool is_same_path(const struct subject_route *sent, const struct referenc
                 memcmp(&sent->prefix, &route->prefix, sizeof(route->prefix)) == 0;
 }
 
-/* Returns what is wrong with the speaker's counterpart of @route, or NULL. */
+/* Returns what is wrong with the speaker's counterpart of @route, or nullptr. */
 static const char *find_problem(const struct reference_route *route)
 {
         bool has_path = false;
@@ -277,7 +277,7 @@ static const char *find_problem(const struct reference_route *route)
         }
         if (!has_path)
                 return "is missing";
-        return (route->communities & ~communities) != 0 ? "lacks a community" : NULL;
+        return (route->communities & ~communities) != 0 ? "lacks a community" : nullptr;
 }
 
 static void fail_walk(const struct ip_prefix *prefix, const char *peer, const char *problem)
@@ -338,7 +338,7 @@ static void judge(void)
         reference_list_routes(&f.model, &f.walk.store.now, &routes);
         for (size_t i = 0; i < routes.n; i++)
                 judge_route(&routes.v[i]);
-        if (!f.model.is_stale && reference_is_valid(&f.walk.store.now, NULL))
+        if (!f.model.is_stale && reference_is_valid(&f.walk.store.now, nullptr))
                 expect_nothing_else(&routes);
 }
 
@@ -367,10 +367,10 @@ static void run_walk(unsigned seed, bool is_printed)
 TEST(speaker_announces_what_metallb_does)
 {
         const char *only = getenv("WALK"), *count = getenv("WALKS");
-        const unsigned n_walks = count ? (unsigned)strtoul(count, NULL, 10) : N_WALKS;
+        const unsigned n_walks = count ? (unsigned)strtoul(count, nullptr, 10) : N_WALKS;
 
         if (only) {
-                run_walk((unsigned)strtoul(only, NULL, 10), true);
+                run_walk((unsigned)strtoul(only, nullptr, 10), true);
                 return;
         }
         for (unsigned seed = 0; seed < n_walks; seed++)

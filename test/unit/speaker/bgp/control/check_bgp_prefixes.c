@@ -39,7 +39,7 @@ static void teardown(void)
 static int set(size_t claim, uint64_t prefix, size_t adv, uint32_t weight)
 {
         const struct bgpconf_route route = { { ip_from_u128(IP_V4, (struct u128){ 0, prefix }), 32 },
-                &f.advs[adv], NULL, f.recipients[adv] };
+                &f.advs[adv], nullptr, f.recipients[adv] };
 
         return bgp_prefixes_set(&f.table, &f.claims[claim], &route, 1, weight);
 }
@@ -65,7 +65,7 @@ static void record(
 static const char *flush(uint64_t now_ms)
 {
         buf_reset(&f.sent);
-        f.has_room = bgp_prefixes_flush(&f.table, now_ms, record, NULL);
+        f.has_room = bgp_prefixes_flush(&f.table, now_ms, record, nullptr);
         return buf_str(&f.sent);
 }
 

@@ -158,7 +158,7 @@ static void replay_step(int number, const char *line, void (*add_node)(cJSON *st
 static void replay(const char *path, void (*add_node)(cJSON *state, size_t node))
 {
         FILE *file = fopen(path, "re");
-        CLEANUP(freep) char *line = NULL;
+        CLEANUP(freep) char *line = nullptr;
         size_t size = 0;
         int n = 0;
 

@@ -141,7 +141,7 @@ TEST(nothing_is_lost_where_no_session_was_reported, .rows = ARRAY_LEN(reports))
 /* The other node's session ended 10 s after this speaker's start in case 0, and 10 s before it in case 1. */
 TEST(start_of_the_wait_follows_a_step_of_the_clock, .rows = 2)
 {
-        const int64_t step_s = _i ? 60 : -60, ended_s = time(NULL) + step_s + (_i ? -10 : 10);
+        const int64_t step_s = _i ? 60 : -60, ended_s = time(nullptr) + step_s + (_i ? -10 : 10);
         char report[200];
 
         (void)snprintf(report, sizeof(report),
@@ -156,7 +156,7 @@ TEST(start_of_the_wait_follows_a_step_of_the_clock, .rows = 2)
 TEST(reported_time_of_a_session_follows_a_step_of_the_clock)
 {
         const struct bgp_session_status down = { .failures = 1, .since_ms = uv_hrtime() / 1000000 };
-        const int64_t expected_s = time(NULL) - 60;
+        const int64_t expected_s = time(nullptr) - 60;
 
         begin_update();
         start();
@@ -164,7 +164,7 @@ TEST(reported_time_of_a_session_follows_a_step_of_the_clock)
         report_status(1, down);
         run_for(5000);
         EXPECT_IN(stored(STATES), "since:");
-        ck_assert_int_le(llabs(strtoll(strstr(stored(STATES), "since:") + 6, NULL, 10) - expected_s), 1);
+        ck_assert_int_le(llabs(strtoll(strstr(stored(STATES), "since:") + 6, nullptr, 10) - expected_s), 1);
 }
 
 /* In case 1 the speaker cannot use the peer, and so has no session that counts routes. */
@@ -204,18 +204,18 @@ static const struct {
         enum bgp_failure_kind failure;
         bool pauses;
 } routers[] = {
-        { SESSIONS(UP("r1") "," UP("r2")), NULL, SESSIONS(UP("r1")), BGP_FAILURE_REFUSED, true },
-        { SESSIONS(UP("r1")), SESSIONS(DOWN("r1")), NULL, BGP_FAILURE_REFUSED, true },
-        { SESSIONS(DOWN("r1") "," UP("r2")), SESSIONS(UP("r1")), NULL, BGP_FAILURE_WRONG_AS, false },
-        { NULL, SESSIONS(UP("r1") "," UP("r2")), NULL, BGP_FAILURE_REFUSED, true },
-        { NULL, SESSIONS(UP("r1")), SESSIONS(UP("r2")), BGP_FAILURE_REFUSED, true },
-        { NULL, SESSIONS(UP("r1")), SESSIONS(UP("r1")), BGP_FAILURE_WRONG_AS, false },
-        { NULL, SESSIONS(DOWN("r1") "," UP("r2")), NULL, BGP_FAILURE_WRONG_AS, false },
-        { NULL, SESSIONS(UP("r2")), NULL, BGP_FAILURE_WRONG_AS, true },
-        { NULL, SESSIONS(""), NULL, BGP_FAILURE_WRONG_AS, false },
-        { NULL, NULL, NULL, BGP_FAILURE_WRONG_AS, true },
-        { NULL, NULL, NULL, BGP_FAILURE_TIMEOUT, false },
-        { NULL, NULL, SESSIONS(UP("r1")), BGP_FAILURE_WRONG_AS, false },
+        { SESSIONS(UP("r1") "," UP("r2")), nullptr, SESSIONS(UP("r1")), BGP_FAILURE_REFUSED, true },
+        { SESSIONS(UP("r1")), SESSIONS(DOWN("r1")), nullptr, BGP_FAILURE_REFUSED, true },
+        { SESSIONS(DOWN("r1") "," UP("r2")), SESSIONS(UP("r1")), nullptr, BGP_FAILURE_WRONG_AS, false },
+        { nullptr, SESSIONS(UP("r1") "," UP("r2")), nullptr, BGP_FAILURE_REFUSED, true },
+        { nullptr, SESSIONS(UP("r1")), SESSIONS(UP("r2")), BGP_FAILURE_REFUSED, true },
+        { nullptr, SESSIONS(UP("r1")), SESSIONS(UP("r1")), BGP_FAILURE_WRONG_AS, false },
+        { nullptr, SESSIONS(DOWN("r1") "," UP("r2")), nullptr, BGP_FAILURE_WRONG_AS, false },
+        { nullptr, SESSIONS(UP("r2")), nullptr, BGP_FAILURE_WRONG_AS, true },
+        { nullptr, SESSIONS(""), nullptr, BGP_FAILURE_WRONG_AS, false },
+        { nullptr, nullptr, nullptr, BGP_FAILURE_WRONG_AS, true },
+        { nullptr, nullptr, nullptr, BGP_FAILURE_TIMEOUT, false },
+        { nullptr, nullptr, SESSIONS(UP("r1")), BGP_FAILURE_WRONG_AS, false },
 };
 
 TEST(each_router_is_judged_by_itself, .rows = ARRAY_LEN(routers))
@@ -264,7 +264,7 @@ TEST(pause_outlasts_the_sessions_of_the_older_speakers)
         put_report("n2", WITH_SESSION);
         start_and_fail();
         ck_assert(pauses());
-        put_lost_session("n2", false, (long long)time(NULL) + 1);
+        put_lost_session("n2", false, (long long)time(nullptr) + 1);
         ck_assert(pauses());
 }
 
@@ -312,9 +312,9 @@ static const struct {
                 "cannot use BGPPeer x: Secret key does not exist" },
         { ADVS, "'communities':['missing']", "withholds routes of the invalid BGPAdvertisement x" },
         { ADVS, "'aggregationLength':8", "withholds routes of the invalid BGPAdvertisement x" },
-        { ADVS, "'localPref':-1", NULL }, /* Another advertisement sends the same route. */
-        { ADVS, "'communities':['missing'],'ipAddressPools':['other']", NULL },
-        { ADVS, "'communities':['missing'],'peers':['other']", NULL },
+        { ADVS, "'localPref':-1", nullptr }, /* Another advertisement sends the same route. */
+        { ADVS, "'communities':['missing'],'ipAddressPools':['other']", nullptr },
+        { ADVS, "'communities':['missing'],'peers':['other']", nullptr },
 };
 
 TEST(object_that_costs_routes_pauses_until_it_is_gone, .rows = ARRAY_LEN(objects))
@@ -323,7 +323,7 @@ TEST(object_that_costs_routes_pauses_until_it_is_gone, .rows = ARRAY_LEN(objects
         put_config(objects[_i].collection, "x", objects[_i].spec);
         start();
         establish(1);
-        ck_assert_int_eq(pauses(), objects[_i].cause != NULL);
+        ck_assert_int_eq(pauses(), objects[_i].cause != nullptr);
         if (objects[_i].cause)
                 EXPECT_IN(buf_str(&f.text), objects[_i].cause);
         fake_kube_remove(f.api, objects[_i].collection, "lb", "x");

@@ -135,8 +135,8 @@ static void run_batch(void)
         bgp_routes_configure(&f.routes, f.conf);
         end_lost_sessions();
         view_present_all(f.view);
-        view_run(f.view, f.now_ms, present, NULL);
-        (void)bgp_prefixes_flush(&f.routes.table, f.now_ms, on_send, NULL);
+        view_run(f.view, f.now_ms, present, nullptr);
+        (void)bgp_prefixes_flush(&f.routes.table, f.now_ms, on_send, nullptr);
 }
 
 static void restart(void)
@@ -238,8 +238,8 @@ static void setup(void)
 
         f = (struct fixture){ .view = view_new(&(struct view_conf){ .node = "n", .lb_class = "" }) };
         f.pool = object_from(pool_decode, "{'metadata':{'name':'p'},'spec':{'addresses':['10.0.0.0/24']}}");
-        inventory_update_node(view_inventory(f.view), NULL, node, 0);
-        inventory_update_pool(view_inventory(f.view), NULL, f.pool, 0);
+        inventory_update_node(view_inventory(f.view), nullptr, node, 0);
+        inventory_update_pool(view_inventory(f.view), nullptr, f.pool, 0);
         for (unsigned i = 0; i < N; i++) {
                 f.services[i] = object_from(service_decode,
                         "{'metadata':{'name':'s%u','labels':{'is':'%u'}},'spec':{'type':'LoadBalancer'},"
@@ -248,8 +248,8 @@ static void setup(void)
                 f.slices[i] = object_from(endpointslice_decode,
                         "{'metadata':{'name':'s%u','labels':{'kubernetes.io/service-name':'s%u'}},'endpoints':[{'nodeName':'n'}]}",
                         i, i);
-                view_update_service(f.view, NULL, f.services[i]);
-                view_update_endpointslice(f.view, NULL, f.slices[i]);
+                view_update_service(f.view, nullptr, f.services[i]);
+                view_update_endpointslice(f.view, nullptr, f.slices[i]);
         }
         view_refresh_inventory(f.view, 0);
         bgp_routes_init(&f.routes, view_inventory(f.view), "n");

@@ -17,11 +17,11 @@
 static struct object *decode(int (*decoder)(struct object **, const cJSON *), const char *spec)
 {
         CLEANUP(buf_fini) struct buf yaml = BUF_INIT;
-        CLEANUP(json_deletep) cJSON *json = NULL;
-        struct object *o = NULL;
+        CLEANUP(json_deletep) cJSON *json = nullptr;
+        struct object *o = nullptr;
 
         buf_addf(&yaml, "{apiVersion: metallb.io/v1beta2, metadata: {name: a}, spec: {%s}}", spec);
-        ck_assert_int_eq(yaml_parse(&json, buf_str(&yaml), yaml.len, NULL), 0);
+        ck_assert_int_eq(yaml_parse(&json, buf_str(&yaml), yaml.len, nullptr), 0);
         ck_assert_int_eq(decoder(&o, json), 0);
         return o;
 }
@@ -38,7 +38,7 @@ static struct bgp_settings settings_of(const char *spec, enum bgp_mode mode)
         const struct bgp_options options = { .mode = mode, .restart_time_s = 1 };
         struct bgp_settings s;
 
-        ck_assert_int_eq(bgp_peer_settings(&s, &entry, &options, NULL), 0);
+        ck_assert_int_eq(bgp_peer_settings(&s, &entry, &options, nullptr), 0);
         return s;
 }
 
@@ -145,7 +145,7 @@ static size_t compare(const char *field, const char *description, size_t *n_comp
 
 static void check_descriptions(const cJSON *json, const regex_t *states_a_default, size_t *n_compared)
 {
-        const char *description = json_str_at(json, "description", NULL);
+        const char *description = json_str_at(json, "description", nullptr);
         const cJSON *child;
 
         if (description) {
@@ -153,7 +153,7 @@ static void check_descriptions(const cJSON *json, const regex_t *states_a_defaul
 
                 buf_add(&rest, description,
                         compare(json->string ? json->string : "", description, n_compared));
-                ck_assert_msg(regexec(states_a_default, buf_str(&rest), 0, NULL, 0) == REG_NOMATCH,
+                ck_assert_msg(regexec(states_a_default, buf_str(&rest), 0, nullptr, 0) == REG_NOMATCH,
                         "no test compares the default in \"%s\": add a row to this test, or name the flag",
                         description);
         }

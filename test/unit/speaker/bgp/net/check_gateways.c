@@ -91,7 +91,7 @@ TEST(only_a_family_in_use_is_read)
         ck_assert(gateways_poll(&g, &conf, now));
         ck_assert_str_eq(g.chosen.v6.interface, "a0");
         ck_assert_str_eq(chosen(), "none");
-        entry.active = NULL;
+        entry.active = nullptr;
         ck_assert(!read_again() && gateways_deadline(&g) == UINT64_MAX);
         entry.active = &peer.meta;
 }

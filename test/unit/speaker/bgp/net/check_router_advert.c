@@ -50,7 +50,7 @@ TEST(another_node_does_not_replace_the_router)
         struct datagram node = message("fe80::2", 255, HEADER);
         struct router_choice c = { 0 };
 
-        ck_assert_uint_eq(router_advert_build(node.bytes, NULL), node.len);
+        ck_assert_uint_eq(router_advert_build(node.bytes, nullptr), node.len);
         router_choice_update(&c, &node, 0);
         router_choice_update(&c, &node, 500);
         ck_assert(ip_equal(&c.ip, &node.from) && c.heard_ms == 500);

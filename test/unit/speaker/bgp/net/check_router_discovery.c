@@ -34,7 +34,7 @@ static void setup(void)
 static void teardown(void)
 {
         if (discovery)
-                router_discovery_close(discovery, NULL, NULL);
+                router_discovery_close(discovery, nullptr, nullptr);
         datagram_close(&router_fd);
         router_link_teardown();
 }
@@ -70,7 +70,7 @@ static void expect_router(void)
         char text[IP_TEXT_MAX];
         struct ip ip;
 
-        ck_assert_int_eq(router_discovery_get(discovery, &ip, NULL), (int)if_nametoindex("a0"));
+        ck_assert_int_eq(router_discovery_get(discovery, &ip, nullptr), (int)if_nametoindex("a0"));
         ck_assert_str_eq(ip_format(&ip, text), ROUTER_LINK_LOCAL);
 }
 
@@ -95,7 +95,7 @@ TEST(solicits_three_times_and_keeps_advertising)
 {
         expect_sent(1, 1);
         advertise(1);
-        ck_assert_int_eq(router_discovery_get(discovery, &(struct ip){ 0 }, NULL), -EINPROGRESS);
+        ck_assert_int_eq(router_discovery_get(discovery, &(struct ip){ 0 }, nullptr), -EINPROGRESS);
         retry_for(14);
         expect_sent(1, 2);
         expect_problem("no router advertisement has arrived on a0");

@@ -220,8 +220,8 @@ TEST(names_white_space_around_the_password, .rows = 3)
         struct bgp_settings s = { .password_len = 3 };
 
         memcpy(s.password, passwords[_i], 3);
-        ck_assert_int_eq(
-                strstr(bgp_failure_connecting(&s, BGP_STEP_CONNECT, -ETIMEDOUT).text, "white space") != NULL,
+        ck_assert_int_eq(strstr(bgp_failure_connecting(&s, BGP_STEP_CONNECT, -ETIMEDOUT).text,
+                                 "white space") != nullptr,
                 _i > 0);
 }
 

@@ -81,8 +81,8 @@ TEST(sends_a_route_again_only_if_an_attribute_changes)
 {
         static const uint32_t a[] = { 1, 2, 3 }, b[] = { 1, 2, 4 };
         static const struct bgp_attributes steps[] = { { 0 }, { .local_pref = 1 },
-                { .local_pref = 1, .weight = 1 }, { 1, 1, 0, false, a, 2, NULL, 0 },
-                { 1, 1, 0, false, a, 3, NULL, 0 }, { 1, 1, 0, false, b, 3, NULL, 0 },
+                { .local_pref = 1, .weight = 1 }, { 1, 1, 0, false, a, 2, nullptr, 0 },
+                { 1, 1, 0, false, a, 3, nullptr, 0 }, { 1, 1, 0, false, b, 3, nullptr, 0 },
                 { 1, 1, 0, false, b, 3, a, 1 }, { 1, 1, 0, false, b, 3, b, 1 },
                 { 1, 1, 2, false, b, 3, b, 1 } };
 
@@ -100,7 +100,7 @@ TEST(announces_before_it_withdraws)
 {
         set("1.0.0.0/8", &plain);
         (void)sent();
-        set("1.0.0.0/8", NULL);
+        set("1.0.0.0/8", nullptr);
         set("1.0.0.0/32", &plain);
         ck_assert_str_eq(sent(), "+1.0.0.0/32 -1.0.0.0/8");
         ck_assert_uint_eq(rib.table.entries.n, 1);
@@ -110,7 +110,7 @@ TEST(cancels_a_withdrawal_that_has_not_been_sent)
 {
         set("1.0.0.0/8", &plain);
         (void)sent();
-        set("1.0.0.0/8", NULL);
+        set("1.0.0.0/8", nullptr);
         set("1.0.0.0/8", &plain);
         ck_assert_str_eq(sent(), "+1.0.0.0/8");
 }
@@ -119,7 +119,7 @@ TEST(forgets_routes_that_the_router_never_got)
 {
         set_many(0, 100, &plain);
         set_many(0, 100, &preferred);
-        set_many(0, 200, NULL);
+        set_many(0, 200, nullptr);
         ck_assert_uint_eq(rib.table.entries.n, 0);
         ck_assert_uint_eq(bgp_rib_count(&rib, BGP_AFI_IPV4), 0);
         ck_assert_str_eq(sent(), "");
@@ -141,7 +141,7 @@ TEST(starts_a_new_session_without_withdrawals)
 {
         set_many(0, 2, &plain);
         (void)sent();
-        set_many(0, 1, NULL);
+        set_many(0, 1, nullptr);
         bgp_rib_reset(&rib);
         set_many(2, 1, &plain);
         ck_assert_str_eq(sent(), "");
@@ -154,7 +154,7 @@ TEST(packs_10000_routes_into_13_updates, .timeout_s = 60)
 {
         set_many(0, 10000, &plain);
         (void)sent();
-        set_many(0, 10000, NULL);
+        set_many(0, 10000, nullptr);
         (void)sent();
         ck_assert_uint_eq(trace.announced, 10000);
         ck_assert_uint_eq(trace.withdrawn, 10000);
@@ -169,7 +169,7 @@ TEST(merges_newer_changes_over_older_ones)
         bgp_table_assign(&newer, bgp_table_get(&newer, &a), &plain);
         bgp_table_assign(&newer, bgp_table_get(&newer, &b), &preferred);
         bgp_table_merge(&table, &newer);
-        bgp_table_assign(&newer, bgp_table_get(&newer, &a), NULL);
+        bgp_table_assign(&newer, bgp_table_get(&newer, &a), nullptr);
         bgp_table_merge(&table, &newer);
         ck_assert_uint_eq(newer.entries.n, 0);
         ck_assert_uint_eq(table.entries.n, 2);

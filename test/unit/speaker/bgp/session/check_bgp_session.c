@@ -227,7 +227,7 @@ TEST(follows_the_next_hop_of_the_second_family)
         ck_assert_int_eq(status()->unsent.kind, BGP_FAILURE_NO_NEXT_HOP);
         ck_assert_str_eq(change_address(&node.other_family, "fd00::1"), "+fd01::/16");
         ck_assert_str_eq(change_address(&node.other_family, "fd00::1"), "");
-        ck_assert_str_eq(change_address(&node.other_family, NULL), "-fd01::/16");
+        ck_assert_str_eq(change_address(&node.other_family, nullptr), "-fd01::/16");
         ck_assert_str_eq(change_address(&node.other_family, "fd00::2"), "+fd01::/16");
         ck_assert_str_eq(change_address(&node.link_local, "fe80::2"), "+fd01::/16");
 }
@@ -571,7 +571,7 @@ TEST(pauses_for_connect_time_unless_something_has_changed)
 
 TEST(frees_nothing)
 {
-        ck_assert_ptr_null(bgp_session_free(NULL));
+        ck_assert_ptr_null(bgp_session_free(nullptr));
 }
 
 TEST(applies_harmless_settings_without_a_reset)

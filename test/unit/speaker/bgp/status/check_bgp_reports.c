@@ -248,12 +248,12 @@ TEST(metrics_have_the_labels_of_the_mode, .rows = ARRAY_LEN(session_series))
         put_peer(1, ",'bfdProfile':'bfd'");
         put_config(PEERS, "red", "'myASN':100,'peerASN':2,'peerAddress':'10.0.0.1','vrf':'red'");
         put_config(PEERS, "six", "'myASN':100,'peerASN':3,'peerAddress':'fd00::1'");
-        start_with(_i, true, NULL);
+        start_with(_i, true, nullptr);
         establish(1);
         for (size_t i = 0; i < ARRAY_LEN(session_series[0]); i++)
                 EXPECT_IN(scrape(), session_series[_i][i]);
         EXPECT_IN(scrape(), "metallb_bfd_session_up{peer=\"10.0.0.1\",vrf=\"\"} 0");
-        ck_assert_int_eq(strstr(scrape(), "frrk8s_") != NULL, _i == BGP_MODE_FRR_K8S);
+        ck_assert_int_eq(strstr(scrape(), "frrk8s_") != nullptr, _i == BGP_MODE_FRR_K8S);
         fake_kube_remove(f.api, PEERS, "lb", "r1");
         run_for(BGPCONF_DELETION_DELAY_MS + 500);
         EXPECT_NOT_IN(scrape(), session_series[_i][0]);

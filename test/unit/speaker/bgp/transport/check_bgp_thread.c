@@ -74,7 +74,7 @@ static void setup(void)
         bind_router(a);
         bind_router(b);
         ck_assert_int_eq(uv_loop_init(&loop), 0);
-        ck_assert_int_eq(bgp_thread_new(&thread, &loop, &conf, NULL), 0);
+        ck_assert_int_eq(bgp_thread_new(&thread, &loop, &conf, nullptr), 0);
 }
 
 static void hang_up(struct router *r)
@@ -137,7 +137,7 @@ static void accept_next(struct router *r)
         if (!r->peer)
                 add_peer(r);
         hang_up(r);
-        RUN_UNTIL ((r->fd = accept(r->listener, NULL, NULL)) >= 0)
+        RUN_UNTIL ((r->fd = accept(r->listener, nullptr, nullptr)) >= 0)
                 ;
 }
 
@@ -162,7 +162,7 @@ static void set_route(struct router *r, unsigned number, bool is_announced)
         static const struct bgp_attributes plain;
         struct ip_prefix prefix = bgp_test_host_route(number);
 
-        bgp_thread_set_route(r->peer, &prefix, is_announced ? &plain : NULL);
+        bgp_thread_set_route(r->peer, &prefix, is_announced ? &plain : nullptr);
 }
 
 TEST(applies_the_changes_of_a_commit_together)
@@ -326,7 +326,7 @@ TEST(reads_a_notification_that_a_reset_follows)
 static enum bgp_failure_kind reject_and_get_failure(struct router *r)
 {
         hang_up(r);
-        r->fd = accept(r->listener, NULL, NULL);
+        r->fd = accept(r->listener, nullptr, nullptr);
         return r->status.last_failure.kind;
 }
 
@@ -343,9 +343,9 @@ TEST(waits_for_another_session_with_the_router_to_end)
                 ;
         bgp_thread_remove_peer(TAKE(a->peer));
         bgp_thread_commit(thread);
-        removed_at = time(NULL);
+        removed_at = time(nullptr);
         establish(b);
-        ck_assert_int_lt(time(NULL) - removed_at, 20); /* The pause for another daemon is 30 s. */
+        ck_assert_int_lt(time(nullptr) - removed_at, 20); /* The pause for another daemon is 30 s. */
 }
 
 static const struct {

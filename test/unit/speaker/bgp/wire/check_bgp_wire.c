@@ -237,15 +237,15 @@ static const struct {
 } withdrawals[] = {
         { BGP_AFI_IPV4, "10.0.0.1/32", "0005 200a000001 0000" },
         { BGP_AFI_IPV6, "::/0", "0000 0007 800f04 000201 00" },
-        { BGP_AFI_IPV4, NULL, "0000 0000" },
-        { BGP_AFI_IPV6, NULL, "0000 0006 800f03 000201" },
+        { BGP_AFI_IPV4, nullptr, "0000 0000" },
+        { BGP_AFI_IPV6, nullptr, "0000 0006 800f03 000201" },
 };
 
 TEST(encodes_a_withdrawal_or_end_of_rib, .rows = ARRAY_LEN(withdrawals))
 {
         struct bgp_update u;
 
-        bgp_update_begin(&u, withdrawals[_i].afi, NULL, NULL);
+        bgp_update_begin(&u, withdrawals[_i].afi, nullptr, nullptr);
         if (withdrawals[_i].prefix) {
                 struct ip_prefix prefix = bgp_test_prefix(withdrawals[_i].prefix);
 

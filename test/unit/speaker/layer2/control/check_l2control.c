@@ -251,7 +251,7 @@ static void fixture_init(struct fixture *r)
         ck_assert_int_eq(uv_loop_init(&r->loop), 0);
         r->reg = metrics_new();
         r->api = fake_kube_new(&r->loop);
-        r->kube = connect_kube(&r->loop, fake_kube_url(r->api), NULL, r->reg);
+        r->kube = connect_kube(&r->loop, fake_kube_url(r->api), nullptr, r->reg);
 }
 
 static void fixture_start(struct fixture *r)
@@ -269,7 +269,7 @@ static void fixture_stop(struct fixture *r)
         r->n_closed = 0;
         control_close(r->control, on_closed, r);
         ck_assert(fake_run_until(&r->loop, one_closed, r));
-        r->control = NULL;
+        r->control = nullptr;
         r->l2 = l2control_free(r->l2);
 }
 
@@ -308,7 +308,7 @@ static unsigned logged(struct fixture *r, const char *first, const char *second)
 
         ck_assert_int_ge(len, 0);
         text[len] = '\0';
-        for (char *line = text, *end; (end = strchr(line, '\n')) != NULL; line = end + 1) {
+        for (char *line = text, *end; (end = strchr(line, '\n')) != nullptr; line = end + 1) {
                 *end = '\0';
                 n += strstr(line, first) && strstr(line, second);
         }
@@ -320,7 +320,7 @@ static bool has_metric(struct fixture *r, const char *line)
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
         metrics_print(r->reg, &b);
-        return strstr(buf_str(&b), line) != NULL;
+        return strstr(buf_str(&b), line) != nullptr;
 }
 
 /* Returns the number of Event objects with this reason. */
@@ -521,7 +521,7 @@ TEST(unreachable_api_server_is_logged_once)
 
         fixture_init(&r);
         fine = r.kube;
-        ck_assert_int_eq(kube_new(&r.kube, &r.loop, &conf, NULL, r.reg, NULL), 0);
+        ck_assert_int_eq(kube_new(&r.kube, &r.loop, &conf, nullptr, r.reg, nullptr), 0);
         kube_conf_fini(&conf);
         fixture_start(&r);
         fake_run_for(&r.loop, 1000);
@@ -750,7 +750,7 @@ TEST(delayed_events_are_flushed_at_shutdown)
         l2control_on_dataplane_event(r.l2, &ev);
         fake_run_for(&r.loop, 100);
         ck_assert(!events_flushed(&r));
-        control_leave(r.control, on_left, NULL);
+        control_leave(r.control, on_left, nullptr);
         ck_assert(fake_run_until(&r.loop, events_flushed, &r));
         ck_assert_uint_eq(events(&r, "addressConflict"), 1);
         fixture_fini(&r);
@@ -1005,7 +1005,7 @@ static bool report_matches(void *ctx)
 
         (void)json_str(json_at(state, "metadata.annotations"), "metallb.io/node-report", &text);
         return strstr(text, "\"speakernodes\":true") &&
-                (strstr(text, "\"absent\":[\"n2\"]") != NULL) == (r->want != NULL);
+                (strstr(text, "\"absent\":[\"n2\"]") != nullptr) == (r->want != nullptr);
 }
 
 TEST(deleted_speaker_pod_counts_until_the_delay_ends)
@@ -1031,7 +1031,7 @@ TEST(deleted_speaker_pod_counts_until_the_delay_ends)
         r.want = "absent";
         fake_run_for(&r.loop, SPEAKER_NODES_FORGET_MS - 1000);
         ck_assert(report_matches(&r));
-        r.want = NULL;
+        r.want = nullptr;
         fake_run_for(&r.loop, 30000);
         ck_assert(report_matches(&r));
         fixture_fini(&r);
@@ -1214,7 +1214,7 @@ TEST(own_pod_that_is_gone_counts_as_deleted, .rows = 8)
                 fake_kube_remove(r.api, "/api/v1/namespaces/lb/pods", "lb", "speaker-x");
         if (_i & 4)
                 fake_kube_fail(r.api, "GET", "pods?fieldSelector", 0, 1000);
-        control_leave(r.control, ignore_left, NULL);
+        control_leave(r.control, ignore_left, nullptr);
         fake_run_for(&r.loop, 1500);
         ck_assert_uint_eq(r.n_own_pods, 1);
         ck_assert_int_eq(r.pod_deleted, is_gone);
@@ -1286,7 +1286,7 @@ TEST(nodes_without_a_speaker_are_listed)
                         .members = &(struct dataplane_member){ .name = "n5", .alive = true },
                         .n_members = 1 });
         expect_nodes(&r, 5, "n1=1 +n5=5 +n4=44 ");
-        fake_kube_remove(r.api, NODE_C, NULL, "n1");
+        fake_kube_remove(r.api, NODE_C, nullptr, "n1");
         expect_nodes(&r, 6, "");
         for (unsigned i = 6; i < 9; i++) { /* With these, five Nodes have a speaker. */
                 const char name[] = { 'n', (char)('0' + i), '\0' };

@@ -68,7 +68,7 @@ static void fixture_init(struct fixture *r)
         log_set_fd(fileno(r->log));
         ck_assert_int_eq(uv_loop_init(&r->loop), 0);
         r->api = fake_kube_new(&r->loop);
-        r->kube = connect_kube(&r->loop, fake_kube_url(r->api), NULL, NULL);
+        r->kube = connect_kube(&r->loop, fake_kube_url(r->api), nullptr, nullptr);
         put_speaker(r, 1);
         put_speaker(r, 2);
 }
@@ -111,7 +111,7 @@ static unsigned lines_with(struct fixture *r, const char *text)
 
         rewind(r->log);
         while (fgets(line, sizeof(line), r->log))
-                n += strstr(line, text) != NULL;
+                n += strstr(line, text) != nullptr;
         return n;
 }
 
@@ -185,8 +185,8 @@ TEST(uid_is_found_only_if_one_pod_fits)
         fixture_start(&r);
         fake_run_for(&r.loop, 1000);
         ck_assert_pstr_eq(peers_find_uid(r.peers, "n1", ""), "a");
-        ck_assert_pstr_eq(peers_find_uid(r.peers, "n1", "x"), NULL);
-        ck_assert_pstr_eq(peers_find_uid(r.peers, "n2", ""), NULL);
+        ck_assert_pstr_eq(peers_find_uid(r.peers, "n1", "x"), nullptr);
+        ck_assert_pstr_eq(peers_find_uid(r.peers, "n2", ""), nullptr);
         ck_assert_pstr_eq(peers_find_uid(r.peers, "n2", "c"), "c");
         fixture_fini(&r);
 }
@@ -198,7 +198,7 @@ TEST(starting_speakers_come_first, .rows = 2)
         struct fixture r;
 
         fixture_init(&r);
-        (void)json_time_format(time(NULL), now);
+        (void)json_time_format(time(nullptr), now);
         (void)snprintf(json, sizeof(json),
                 "{\"metadata\":{\"name\":\"s3\",\"namespace\":\"lb\",\"labels\":{\"app\":\"metallb\"},\"%s\":\"%s\"},"
                 "\"spec\":{\"containers\":[{\"name\":\"speaker\"}]},"

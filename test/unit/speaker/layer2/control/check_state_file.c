@@ -54,7 +54,7 @@ TEST(writes_documented_format)
 
 TEST(parses_written_file)
 {
-        CLEANUP(state_file_freep) struct state_file *s = NULL;
+        CLEANUP(state_file_freep) struct state_file *s = nullptr;
         struct ip four = literal_ip("10.4.11.1"), six = literal_ip("fd00::1");
         struct err e = { 0 };
 
@@ -73,25 +73,25 @@ TEST(parses_written_file)
 
 TEST(empty_set_is_valid)
 {
-        CLEANUP(state_file_freep) struct state_file *s = NULL;
+        CLEANUP(state_file_freep) struct state_file *s = nullptr;
         struct state_file_writer w = { .n = 0 };
 
         state_file_begin(&w, "n");
         state_file_end(&w);
-        ck_assert_int_eq(state_file_parse(&s, buf_str(&w.out), w.out.len, NULL), 0);
+        ck_assert_int_eq(state_file_parse(&s, buf_str(&w.out), w.out.len, nullptr), 0);
         ck_assert_uint_eq(s->n, 0);
         buf_fini(&w.out);
 }
 
 /* Omitting an invalid interface name must not leave an empty list, which would mean "all interfaces". */
 static const struct {
-        const char *names, *line; /* line is NULL if the VIP must be omitted. */
+        const char *names, *line; /* line is nullptr if the VIP must be omitted. */
 } odd_cases[] = {
-        { "eth 0", NULL },
-        { "eth0\n1.2.3.4", NULL },
-        { "a/b", NULL },
-        { "a:1", NULL },
-        { "sixteen-letters-", NULL },
+        { "eth 0", nullptr },
+        { "eth0\n1.2.3.4", nullptr },
+        { "a/b", nullptr },
+        { "a:1", nullptr },
+        { "sixteen-letters-", nullptr },
         { "fifteen-letters", "10.4.11.1 fifteen-letters default/web\n" },
         { "a/b,eth0,c d", "10.4.11.1 eth0 default/web\n" },
         { "*", "10.4.11.1 * default/web\n" },
@@ -99,13 +99,13 @@ static const struct {
 
 TEST(invalid_interface_names_are_omitted, .rows = ARRAY_LEN(odd_cases))
 {
-        CLEANUP(state_file_freep) struct state_file *s = NULL;
+        CLEANUP(state_file_freep) struct state_file *s = nullptr;
         struct state_file_writer w = { .n = 0 };
 
         state_file_begin(&w, "n");
         add(&w, "10.4.11.1", odd_cases[_i].names, "default", "web");
         state_file_end(&w);
-        ck_assert_int_eq(state_file_parse(&s, buf_str(&w.out), w.out.len, NULL), 0);
+        ck_assert_int_eq(state_file_parse(&s, buf_str(&w.out), w.out.len, nullptr), 0);
         ck_assert_uint_eq(s->n, odd_cases[_i].line ? 1 : 0);
         if (odd_cases[_i].line)
                 ck_assert_ptr_nonnull(strstr(buf_str(&w.out), odd_cases[_i].line));
@@ -115,7 +115,7 @@ TEST(invalid_interface_names_are_omitted, .rows = ARRAY_LEN(odd_cases))
 TEST(truncated_file_is_rejected)
 {
         for (size_t len = 0; len < strlen(sample); len++) {
-                struct state_file *s = NULL;
+                struct state_file *s = nullptr;
                 struct err e = { 0 };
                 char *exact = malloc(len + 1);
 
@@ -129,12 +129,12 @@ TEST(truncated_file_is_rejected)
 TEST(flipped_bit_is_rejected)
 {
         for (size_t bit = 0; bit < 8 * strlen(sample); bit++) {
-                struct state_file *s = NULL;
+                struct state_file *s = nullptr;
                 char *exact = malloc(strlen(sample));
 
                 memcpy(exact, sample, strlen(sample));
                 exact[bit / 8] = (char)(exact[bit / 8] ^ 1 << bit % 8);
-                ck_assert_msg(state_file_parse(&s, exact, strlen(sample), NULL) < 0, "bit %zu", bit);
+                ck_assert_msg(state_file_parse(&s, exact, strlen(sample), nullptr) < 0, "bit %zu", bit);
                 ck_assert_ptr_null(s);
                 free(exact);
         }
@@ -203,7 +203,7 @@ static const struct {
 
 TEST(content_is_validated_despite_correct_checksum, .rows = ARRAY_LEN(checksummed_cases))
 {
-        CLEANUP(state_file_freep) struct state_file *s = NULL;
+        CLEANUP(state_file_freep) struct state_file *s = nullptr;
         const char *text = checksummed_cases[_i].text;
         struct err e = { 0 };
         char file[512];
@@ -212,19 +212,19 @@ TEST(content_is_validated_despite_correct_checksum, .rows = ARRAY_LEN(checksumme
         (void)snprintf(file, sizeof(file), "%s%08x\n", text, slow_crc(text, strlen(text)));
         r = state_file_parse(&s, file, strlen(file), &e);
         ck_assert_msg(r == checksummed_cases[_i].want, "%d %s: %s", r, e.text, file);
-        ck_assert((s != NULL) == (r == 0) && (e.text[0] == '\0') == (r == 0));
+        ck_assert((s != nullptr) == (r == 0) && (e.text[0] == '\0') == (r == 0));
 }
 
 TEST(embedded_nul_is_rejected)
 {
         char file[128] = HEAD "1.2.3.4 a/b";
-        struct state_file *s = NULL;
+        struct state_file *s = nullptr;
         size_t len = strlen(file);
 
         file[len++] = '\0';
         len += (size_t)snprintf(file + len, sizeof(file) - len, "x\nend 1 ");
         len += (size_t)snprintf(file + len, sizeof(file) - len, "%08x\n", slow_crc(file, len));
-        ck_assert_int_eq(state_file_parse(&s, file, len, NULL), ERR_MALFORMED);
+        ck_assert_int_eq(state_file_parse(&s, file, len, nullptr), ERR_MALFORMED);
 }
 
 static struct ip plus(const struct ip *ip, unsigned n)
@@ -237,7 +237,7 @@ static struct ip plus(const struct ip *ip, unsigned n)
 
 TEST(ten_thousand_vips_round_trip)
 {
-        CLEANUP(state_file_freep) struct state_file *s = NULL;
+        CLEANUP(state_file_freep) struct state_file *s = nullptr;
         struct state_file_writer w = { .n = 0 };
         struct ip ip = literal_ip("10.0.0.0");
         char name[32];
@@ -245,12 +245,12 @@ TEST(ten_thousand_vips_round_trip)
         state_file_begin(&w, "n");
         for (int i = 0; i < 10000; i++) {
                 (void)snprintf(name, sizeof(name), "service-%d", i);
-                state_file_add(&w, &ip, NULL, 0, "default", name);
+                state_file_add(&w, &ip, nullptr, 0, "default", name);
                 ip = plus(&ip, 1);
         }
         state_file_end(&w);
         ck_assert(buf_ok(&w.out));
-        ck_assert_int_eq(state_file_parse(&s, buf_str(&w.out), w.out.len, NULL), 0);
+        ck_assert_int_eq(state_file_parse(&s, buf_str(&w.out), w.out.len, nullptr), 0);
         ck_assert_uint_eq(s->n, 10000);
         ck_assert_str_eq(s->vips[9999].services[0], "default/service-9999");
         buf_fini(&w.out);
@@ -261,19 +261,19 @@ TEST(oversized_file_is_rejected)
         struct state_file_writer w = { .n = 0 };
         struct ip ip = literal_ip("fd00::");
         char name[254], *zeros = calloc(1, STATE_FILE_BYTES_MAX + 1);
-        struct state_file *s = NULL;
+        struct state_file *s = nullptr;
 
         memset(name, 'a', sizeof(name) - 1);
         name[sizeof(name) - 1] = '\0';
         state_file_begin(&w, "n");
         for (int i = 0; i < 20000; i++) {
-                state_file_add(&w, &ip, NULL, 0, "default", name);
+                state_file_add(&w, &ip, nullptr, 0, "default", name);
                 ip = plus(&ip, 1);
         }
         state_file_end(&w);
         ck_assert(!buf_ok(&w.out));
-        ck_assert_int_eq(state_file_parse(&s, zeros, STATE_FILE_BYTES_MAX + 1, NULL), ERR_TOO_BIG);
-        ck_assert_int_eq(state_file_parse(&s, zeros, STATE_FILE_BYTES_MAX, NULL), ERR_MALFORMED);
+        ck_assert_int_eq(state_file_parse(&s, zeros, STATE_FILE_BYTES_MAX + 1, nullptr), ERR_TOO_BIG);
+        ck_assert_int_eq(state_file_parse(&s, zeros, STATE_FILE_BYTES_MAX, nullptr), ERR_MALFORMED);
         buf_fini(&w.out);
         free(zeros);
 }

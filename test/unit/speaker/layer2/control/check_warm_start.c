@@ -55,7 +55,7 @@ static void on_write(void *ctx, struct state_file_writer *w)
 
         r->n_writes++;
         for (unsigned i = 0; i < r->n_more; i++)
-                state_file_add(w, &(struct ip){ IP_V4, { 10, 0, (uint8_t)(i >> 8), (uint8_t)i } }, NULL, 0,
+                state_file_add(w, &(struct ip){ IP_V4, { 10, 0, (uint8_t)(i >> 8), (uint8_t)i } }, nullptr, 0,
                         "default", "web");
         for (size_t i = 0; i < ARRAY_LEN(r->services) && r->services[i]; i++) {
                 char ip_text[64], ns[64], name[64];
@@ -63,7 +63,7 @@ static void on_write(void *ctx, struct state_file_writer *w)
 
                 ck_assert_int_eq(sscanf(r->services[i], "%63s %63s %63s", ip_text, ns, name), 3);
                 ck_assert_int_eq(ip_parse(&ip, ip_text), 0);
-                state_file_add(w, &ip, NULL, 0, ns, name);
+                state_file_add(w, &ip, nullptr, 0, ns, name);
         }
 }
 
@@ -82,7 +82,7 @@ static void fixture_init(struct fixture *r)
         log_set_fd(r->log_fd);
         ck_assert_int_eq(uv_loop_init(&r->loop), 0);
         r->reg = metrics_new();
-        announcements_init(&r->announcements, "n1", NULL, r->reg);
+        announcements_init(&r->announcements, "n1", nullptr, r->reg);
         r->shared = view_new(&(struct view_conf){ .node = "n1", .lb_class = "" });
         r->view = l2view_new(&(struct l2view_conf){
                 .view = r->shared, .node = "n1", .lb_class = "", .members = &r->members });
@@ -120,7 +120,7 @@ static void stop(struct fixture *r)
         ck_assert_uint_eq(r->n_closed, 0);
         ck_assert(fake_run_until(&r->loop, is_closed, r));
         ck_assert_uint_eq(r->n_closed, 1);
-        r->warm_start = NULL;
+        r->warm_start = nullptr;
 }
 
 static void fixture_fini(struct fixture *r)
@@ -160,8 +160,8 @@ static void put_saved(struct fixture *r, const char *node)
         ck_assert_int_eq(ip_parse(&a, "192.0.2.1"), 0);
         ck_assert_int_eq(ip_parse(&b, "2001:db8::1"), 0);
         state_file_begin(&w, node);
-        state_file_add(&w, &a, NULL, 0, "default", "web");
-        state_file_add(&w, &a, NULL, 0, "default", "shares");
+        state_file_add(&w, &a, nullptr, 0, "default", "web");
+        state_file_add(&w, &a, nullptr, 0, "default", "shares");
         state_file_add(&w, &b, &eth0, 1, "default", "web");
         state_file_end(&w);
         put_file(r, w.out.p, w.out.len);
@@ -173,7 +173,7 @@ static bool has_metric(struct fixture *r, const char *line)
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
         metrics_print(r->reg, &b);
-        return strstr(buf_str(&b), line) != NULL;
+        return strstr(buf_str(&b), line) != nullptr;
 }
 
 static bool has_announced(struct fixture *r, const char *ip, const char *service)
@@ -194,7 +194,7 @@ static unsigned logged(struct fixture *r, const char *needle)
 
         ck_assert_int_ge(len, 0);
         text[len] = '\0';
-        for (const char *p = text; (p = strstr(p, needle)) != NULL; p++)
+        for (const char *p = text; (p = strstr(p, needle)) != nullptr; p++)
                 n++;
         return n;
 }
@@ -294,10 +294,10 @@ TEST(file_is_unused_when_sync_comes_first)
 }
 
 static const struct {
-        const char *text; /* NULL means that there is no file. */
+        const char *text; /* nullptr means that there is no file. */
         unsigned warnings;
 } unused_cases[] = {
-        { NULL, 0 },
+        { nullptr, 0 },
         { "", 1 },
         { "metallb-speaker-announces 1\nnode n1\nend 0 00000000\n", 1 },
         { "garbage\n", 1 },
@@ -354,17 +354,17 @@ static char *file_text(struct fixture *r)
 
 static bool file_has_a(void *ctx)
 {
-        return strstr(file_text(ctx), "192.0.2.1 default/a\nend 1 ") != NULL;
+        return strstr(file_text(ctx), "192.0.2.1 default/a\nend 1 ") != nullptr;
 }
 
 static bool file_has_b(void *ctx)
 {
-        return strstr(file_text(ctx), "192.0.2.2 default/b\nend 1 ") != NULL;
+        return strstr(file_text(ctx), "192.0.2.2 default/b\nend 1 ") != nullptr;
 }
 
 static bool file_is_empty_set(void *ctx)
 {
-        return strstr(file_text(ctx), "node n1\nend 0 ") != NULL;
+        return strstr(file_text(ctx), "node n1\nend 0 ") != nullptr;
 }
 
 TEST(writes_announced_vips)
@@ -393,7 +393,7 @@ TEST(writes_announced_vips)
                 fake_run_for(&r.loop, (unsigned)i % 3);
         }
         ck_assert(fake_run_until(&r.loop, file_has_b, &r));
-        r.services[0] = NULL;
+        r.services[0] = nullptr;
         warm_start_mark_dirty(r.warm_start);
         ck_assert(fake_run_until(&r.loop, file_is_empty_set, &r));
         stop(&r);

@@ -26,13 +26,13 @@ TEST(replies_only_for_owned_vips, .timeout_s = 60)
         struct dataplane_fixture b;
         int b0 = lan_new_with_link();
 
-        dataplane_fixture_start(&b, NULL);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11");
+        dataplane_fixture_start(&b, nullptr);
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.10", "192.0.2.11");
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.10"), A0);
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.11"), A0);
         ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "192.0.2.12", "192.0.2.10"), 0);
         ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "192.0.2.11", "192.0.2.10"), 1);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.12");
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.10", "192.0.2.12");
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.12");
         ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "192.0.2.11", "192.0.2.10"), 0);
         dataplane_fixture_stop(&b);
@@ -45,22 +45,22 @@ static const struct {
         size_t at, n;
         uint8_t bytes[10];
         size_t len; /* Number of bytes to send; 0 sends the whole frame. */
-        const char *counter; /* The expected drop reason; NULL if the kernel filter drops the frame. */
+        const char *counter; /* The expected drop reason; nullptr if the kernel filter drops the frame. */
 } ignored_cases[] = {
-        { "unicast to another host", 0, 6, { 2, 9, 9, 9, 9, 9 }, 0, NULL },
+        { "unicast to another host", 0, 6, { 2, 9, 9, 9, 9, 9 }, 0, nullptr },
         { "hardware type 6", 14, 2, { 0, 6 }, 0, "malformed" },
         { "hardware length 5", 18, 1, { 5 }, 0, "malformed" },
-        { "operation 8", 20, 2, { 0, 8 }, 0, NULL },
+        { "operation 8", 20, 2, { 0, 8 }, 0, nullptr },
         { "sender MAC is broadcast", 22, 6, { 255, 255, 255, 255, 255, 255 }, 0, "sender" },
         { "sender MAC is zero", 22, 6, { 0 }, 0, "sender" },
         { "sender MAC is our own", 22, 6, { 2, 0, 0, 0, 0, 0x0a }, 0, "sender" },
         { "sender claims the address itself", 28, 4, { 192, 0, 2, 10 }, 0, "conflict" },
         { "sender claims another of ours", 28, 4, { 192, 0, 2, 11 }, 0, "conflict" },
         { "sender is multicast", 28, 4, { 224, 0, 0, 1 }, 0, "malformed" },
-        { "target is not ours", 38, 4, { 192, 0, 2, 99 }, 0, NULL },
-        { "target is broadcast", 38, 4, { 255, 255, 255, 255 }, 0, NULL },
-        { "target is 0.0.0.0", 38, 4, { 0 }, 0, NULL },
-        { "cut in the middle", 0, 0, { 0 }, 41, NULL },
+        { "target is not ours", 38, 4, { 192, 0, 2, 99 }, 0, nullptr },
+        { "target is broadcast", 38, 4, { 255, 255, 255, 255 }, 0, nullptr },
+        { "target is 0.0.0.0", 38, 4, { 0 }, 0, nullptr },
+        { "cut in the middle", 0, 0, { 0 }, 41, nullptr },
 };
 
 static bool counted(struct dataplane_fixture *b, const void *arg)
@@ -80,7 +80,7 @@ TEST(ignores_invalid_and_unrelated_frames, .rows = ARRAY_LEN(ignored_cases), .ti
         int b0 = lan_new_with_link();
 
         dataplane_fixture_start_with_memberlist(&b);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11", "192.0.2.12");
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.10", "192.0.2.11", "192.0.2.12");
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.12");
         while (lan_receive(b0, (uint8_t[2048]){ 0 }) > 0)
                 continue;
@@ -118,14 +118,14 @@ TEST(reports_conflict, .rows = 2, .timeout_s = 60)
         int b0 = lan_new_with_link();
 
         dataplane_fixture_start_with_memberlist(&b);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11");
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.10", "192.0.2.11");
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         for (unsigned i = 0; i < 5; i++) {
                 (void)dataplane_fixture_build_request(frame, "192.0.2.10", "192.0.2.10");
                 frame[21] = _i == 0 ? ARP_REQUEST : ARP_REPLY;
                 lan_send(b0, frame, ARP_FRAME_LEN);
         }
-        dataplane_fixture_until(&b, dataplane_fixture_has_conflict, NULL, "a conflict is told");
+        dataplane_fixture_until(&b, dataplane_fixture_has_conflict, nullptr, "a conflict is told");
         ck_assert_int_eq(ip_parse(&want, "192.0.2.10"), 0);
         ck_assert(ip_equal(&b.conflict.ip, &want));
         ck_assert_mem_eq(b.conflict.mac, dataplane_fixture_client_mac, 6);
@@ -152,7 +152,7 @@ TEST(replies_to_probes_and_unicast_requests, .rows = 2, .timeout_s = 60)
         while (dataplane_fixture_answered(b0, "192.0.2.10", mac))
                 continue;
         if (_i == 0)
-                dataplane_fixture_request(b0, "192.0.2.10", NULL);
+                dataplane_fixture_request(b0, "192.0.2.10", nullptr);
         else
                 dataplane_fixture_request_unicast(b0, "192.0.2.10", "192.0.2.77", a0);
         for (unsigned i = 0; !dataplane_fixture_answered(b0, "192.0.2.10", mac); i++) {
@@ -172,8 +172,8 @@ TEST(announces_at_once, .timeout_s = 60)
         unsigned seen = 0;
         int b0 = lan_new_with_link();
 
-        dataplane_fixture_start(&b, NULL);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
+        dataplane_fixture_start(&b, nullptr);
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.10");
         for (unsigned i = 0; seen < 2; i++) { /* Expect both an ARP request and an ARP reply. */
                 size_t len = lan_receive(b0, frame);
 
@@ -187,7 +187,7 @@ TEST(announces_at_once, .timeout_s = 60)
                         seen++;
                 }
         }
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11");
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.10", "192.0.2.11");
         dataplane_fixture_until_announced(&b, b0, "192.0.2.11", A0);
         dataplane_fixture_stop(&b);
 }
@@ -201,8 +201,8 @@ TEST(ignores_vlan_tagged_but_not_priority_tagged_requests, .rows = 2, .timeout_s
         size_t len;
         int b0 = lan_new_with_link();
 
-        dataplane_fixture_start(&b, NULL);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11");
+        dataplane_fixture_start(&b, nullptr);
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.10", "192.0.2.11");
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.11");
         while (lan_receive(b0, got) > 0)
                 continue;
@@ -236,7 +236,7 @@ TEST(replies_only_on_allowed_interfaces, .timeout_s = 60)
         b0 = lan_new_with_link();
         lan_veth("a1", "b1", 1);
         b1 = lan_socket("b1", true);
-        dataplane_fixture_start(&b, NULL);
+        dataplane_fixture_start(&b, nullptr);
         DATAPLANE_FIXTURE_PUBLISH(&b, "a1", "192.0.2.10", "192.0.2.11");
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b1, "192.0.2.10"), A1);
         ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b1, "192.0.2.11", "192.0.2.10"), 1);
@@ -244,13 +244,13 @@ TEST(replies_only_on_allowed_interfaces, .timeout_s = 60)
         /* An interface on which no VIP is allowed has no socket. */
         ck_assert_int_eq(b.links[0].arp, LINK_STATE_UNKNOWN);
         ck_assert_int_eq(b.links[1].arp, LINK_STATE_USABLE);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.11", "192.0.2.12");
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.11", "192.0.2.12");
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.12"), A0);
         ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "192.0.2.10", "192.0.2.12"), 0);
         /* The VIP is announced on the newly allowed interface. */
         dataplane_fixture_until_announced(&b, b0, "192.0.2.11", A0);
         /* a0 has an open socket for one VIP, but must not reply for the other VIP. */
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.11@a1", "192.0.2.13");
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.11@a1", "192.0.2.13");
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.13"), A0);
         ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "192.0.2.11", "192.0.2.13"), 0);
         ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b1, "192.0.2.11", "192.0.2.13"), 1);
@@ -288,17 +288,17 @@ TEST(socket_is_open_only_while_vips_exist, .timeout_s = 60)
         struct dataplane_fixture b;
         int b0 = lan_new_with_link();
 
-        dataplane_fixture_start(&b, NULL);
-        dataplane_fixture_until(&b, links_reported, NULL, "links are told");
+        dataplane_fixture_start(&b, nullptr);
+        dataplane_fixture_until(&b, links_reported, nullptr, "links are told");
         ck_assert_int_eq(packet_sockets(), 0);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.10");
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         ck_assert_int_eq(packet_sockets(), 1 + 4); /* One for ARP, none for NDP, and four of net/reach.h. */
         dataplane_fixture_until_counted(&b, "metallb_layer2_responses_sent{ip=\"192.0.2.10\"}", 1);
         dataplane_fixture_until_counted(&b, "metallb_layer2_requests_received{ip=\"192.0.2.10\"}", 1);
         dataplane_fixture_until_counted(&b, "metallb_layer2_gratuitous_sent{ip=\"192.0.2.10\"}", 2);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, NULL);
-        dataplane_fixture_until(&b, no_sockets, NULL, "the socket is closed");
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, nullptr);
+        dataplane_fixture_until(&b, no_sockets, nullptr, "the socket is closed");
         ck_assert_double_eq(
                 dataplane_fixture_metric(&b, "metallb_layer2_responses_sent{ip=\"192.0.2.10\"}"), -1);
         ck_assert_double_eq(
@@ -316,7 +316,7 @@ TEST(replies_are_rate_limited_per_sender, .timeout_s = 60)
         int b0 = lan_new_with_link();
 
         dataplane_fixture_start(&b, &conf);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.10");
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         for (unsigned i = 0; i < 200; i++)
                 dataplane_fixture_request(b0, "192.0.2.10", "192.0.2.77");
@@ -360,9 +360,9 @@ TEST(missing_net_raw_is_reported_once)
         (void)lan_new_with_link();
         lan_veth("a1", "b1", 1);
         drop_capability(CAP_NET_RAW);
-        dataplane_fixture_start(&b, NULL);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "fd00::10");
-        dataplane_fixture_until(&b, warned, NULL, "it says so");
+        dataplane_fixture_start(&b, nullptr);
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.10", "fd00::10");
+        dataplane_fixture_until(&b, warned, nullptr, "it says so");
         ck_assert_msg(strstr(b.last_warning, "NET_RAW"), "%s", b.last_warning);
         ck_assert_msg(strstr(b.last_warning, "speaker.runAsRoot"), "%s", b.last_warning);
         for (unsigned i = 0; i < 3000; i++) /* Wait a few seconds, until the second attempt has failed too. */
@@ -388,7 +388,7 @@ TEST(hung_thread_fails_liveness_check)
 
         b0 = lan_new_with_link();
         dataplane_fixture_start(&b, &(struct dataplane_conf){ .node = "n1", .heartbeat_ms = 20 });
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.10");
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         ck_assert_int_eq(pipe2(log, O_NONBLOCK), 0);
         while (write(log[1], filler, sizeof(filler)) > 0)
@@ -425,18 +425,18 @@ TEST(link_without_socket_counts_as_down)
         struct dataplane_fixture b;
         int b0 = lan_new_with_link();
 
-        dataplane_fixture_start(&b, NULL);
+        dataplane_fixture_start(&b, nullptr);
         dataplane_fixture_until(&b, is_up, &up, "the link is up");
         ck_assert_int_eq(getrlimit(RLIMIT_NOFILE, &was), 0);
         none = was;
         none.rlim_cur = (rlim_t)dup(0); /* The lowest free descriptor. */
         ck_assert_int_eq(close((int)none.rlim_cur), 0);
         ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &none), 0);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.10");
         dataplane_fixture_until(&b, is_up, &down, "a link without a socket counts as down");
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, NULL);
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, nullptr);
         dataplane_fixture_until(&b, is_up, &up, "a socket that is not needed does not count");
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.10");
         dataplane_fixture_until(&b, is_up, &down, "the link is down again");
         ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &was), 0);
         dataplane_fixture_until(&b, is_up, &up, "with a socket it is up");
@@ -449,11 +449,11 @@ TEST(no_usable_interface_is_reported_once)
         struct dataplane_fixture b;
 
         lan_new();
-        dataplane_fixture_start(&b, NULL);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
-        dataplane_fixture_until(&b, warned, NULL, "it says so");
+        dataplane_fixture_start(&b, nullptr);
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.10");
+        dataplane_fixture_until(&b, warned, nullptr, "it says so");
         ck_assert_msg(strstr(b.last_warning, "no usable network interface"), "%s", b.last_warning);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11");
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.10", "192.0.2.11");
         for (unsigned i = 0; i < 300; i++)
                 dataplane_fixture_step(&b);
         ck_assert_uint_eq(b.n_warnings, 1);
@@ -476,20 +476,20 @@ TEST(close_at_every_step)
                 struct dataplane_fixture b;
                 unsigned n = 0;
 
-                dataplane_fixture_start(&b, NULL);
+                dataplane_fixture_start(&b, nullptr);
                 if (step > 0)
-                        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "fd00::10");
+                        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.10", "fd00::10");
                 for (unsigned i = 0; i < step; i++) {
                         dataplane_fixture_request(b0, "192.0.2.10", "192.0.2.77");
                         (void)uv_run(&b.loop, UV_RUN_NOWAIT);
                         (void)usleep(step * 40);
                 }
                 if (step % 3 == 0)
-                        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, NULL);
+                        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, nullptr);
                 dataplane_close(b.dataplane, count_call, &n);
                 dataplane_close(b.dataplane, count_call, &n); /* A second close has no effect. */
                 /* A set published after closing must still be freed. */
-                DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.11");
+                DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.11");
                 ck_assert_uint_eq(n, 0);
                 ck_assert_int_eq(uv_run(&b.loop, UV_RUN_DEFAULT), 0);
                 ck_assert_uint_eq(n, 1);
@@ -506,7 +506,7 @@ TEST(start_leaves_no_handle_behind, .rows = 3)
         };
         const struct dataplane_conf confs[] = { { .exclude_file = "/nowhere/at/all" }, { .refresh_ms = 1 },
                 { .gossip = &gossip } };
-        struct dataplane *dp = NULL;
+        struct dataplane *dp = nullptr;
         struct err e = { 0 };
         unsigned closed = 0;
         uv_loop_t loop;
@@ -540,14 +540,14 @@ TEST(exclusion_file_is_reloaded)
         lan_veth("veth1", "b1", 1);
         files_write(path, "announcedInterfacesToExclude: ['^veth.*', '^lo$']\n");
         dataplane_fixture_start(&b, &conf);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.10");
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         dataplane_fixture_until(&b, has_n_links, &one, "one interface is left");
         ck_assert_str_eq(b.links[0].name, "a0");
         files_write(path, "announcedInterfacesToExclude: []\n");
         dataplane_fixture_until(&b, has_n_links, &two, "the change is seen");
         files_write(path, "announcedInterfacesToExclude: ['(']\n");
-        dataplane_fixture_until(&b, warned, NULL, "a broken file is told");
+        dataplane_fixture_until(&b, warned, nullptr, "a broken file is told");
         ck_assert_msg(
                 strstr(b.last_warning, path) && strstr(b.last_warning, "announcedInterfacesToExclude[0]"),
                 "%s", b.last_warning);
@@ -574,10 +574,10 @@ TEST(unreadable_exclusion_file_uses_default_list)
         drop_capability(CAP_DAC_OVERRIDE);
         drop_capability(CAP_DAC_READ_SEARCH);
         dataplane_fixture_start(&b, &conf);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.10");
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         dataplane_fixture_until(&b, has_n_links, &one, "one interface is left");
-        dataplane_fixture_until(&b, warned, NULL, "it is told");
+        dataplane_fixture_until(&b, warned, nullptr, "it is told");
         ck_assert_msg(strstr(b.last_warning, path) && strstr(b.last_warning, "0444"), "%s", b.last_warning);
         ck_assert_int_eq(chmod(path, 0444), 0);
         dataplane_fixture_until(&b, has_n_links, &two, "it is read as soon as it may be");
@@ -590,7 +590,7 @@ TEST(invalid_exclusion_file_aborts_startup)
 {
         char dir[] = "/tmp/check_wire.XXXXXX", path[64];
         struct dataplane_conf conf = { .exclude_file = path };
-        struct dataplane *w = NULL;
+        struct dataplane *w = nullptr;
         struct err e = { 0 };
         uv_loop_t loop;
 

@@ -64,7 +64,7 @@ TEST(members_are_reported_when_the_wait_is_over, .rows = ARRAY_LEN(peers))
         struct memberlist_conf gossip = {
                 .name = "n1", .bind = literal_ip("127.0.0.1"), .tuning = tuning_lan
         };
-        struct memberlist *other = NULL;
+        struct memberlist *other = nullptr;
         struct dataplane_fixture b;
         uint8_t meta[NODE_META_MAX];
         uint64_t start_ns, ms;
@@ -80,7 +80,7 @@ TEST(members_are_reported_when_the_wait_is_over, .rows = ARRAY_LEN(peers))
         gossip.bind = peer;
         gossip.paused = peers[_i].state == PAUSED;
         if (peers[_i].state != NO_PROCESS) {
-                ck_assert_int_eq(memberlist_new(&other, &b.loop, &gossip, NULL), 0);
+                ck_assert_int_eq(memberlist_new(&other, &b.loop, &gossip, nullptr), 0);
                 ck_assert_int_eq(memberlist_set_meta(other, meta,
                                          node_meta_encode(meta,
                                                  &(struct node_meta){ .native = true, .leaving = true })),
@@ -94,13 +94,13 @@ TEST(members_are_reported_when_the_wait_is_over, .rows = ARRAY_LEN(peers))
         while (uv_hrtime() - start_ns < 100000000)
                 dataplane_fixture_step(&b);
         dataplane_set_peers(b.dataplane, &peer, 1, 0); /* The Pod changes again. */
-        dataplane_fixture_until(&b, has_members, NULL, peers[_i].name);
+        dataplane_fixture_until(&b, has_members, nullptr, peers[_i].name);
         ms = (uv_hrtime() - start_ns) / 1000000;
         ck_assert_msg(ms + 10 >= peers[_i].min_ms, "%s: only %u ms", peers[_i].name, (unsigned)ms);
         if (unit_judges_speed())
                 ck_assert_msg(ms < peers[_i].max_ms, "%s: %u ms", peers[_i].name, (unsigned)ms);
         if (other)
-                memberlist_close(other, NULL, NULL);
+                memberlist_close(other, nullptr, nullptr);
         dataplane_fixture_stop(&b);
 }
 
@@ -127,17 +127,17 @@ TEST(dataplane_uses_the_key_that_was_read)
         ck_assert_ptr_nonnull(mkdtemp(dir));
         (void)snprintf(path, sizeof(path), "%s/secretkey", dir);
         files_write(path, "0123456789abcdefghijklmnopqrstuv");
-        ck_assert_int_eq(config_files_load_key(&gossip.keys, dir, NULL), 0);
+        ck_assert_int_eq(config_files_load_key(&gossip.keys, dir, nullptr), 0);
         ck_assert(unlink(path) == 0 && rmdir(dir) == 0);
         dataplane_fixture_start(&b, &(struct dataplane_conf){ .node = "n1", .gossip = &gossip });
         gossip.name = "n2";
         gossip.bind = peer;
-        ck_assert_int_eq(memberlist_new(&other, &b.loop, &gossip, NULL), 0);
+        ck_assert_int_eq(memberlist_new(&other, &b.loop, &gossip, nullptr), 0);
         memberlist_set_keys(other, &gossip.keys);
         dataplane_set_peers(b.dataplane, &peer, 1, 0);
         dataplane_join(b.dataplane);
-        dataplane_fixture_until(&b, has_two_members, NULL, "a member with the same key joins");
-        memberlist_close(other, NULL, NULL);
+        dataplane_fixture_until(&b, has_two_members, nullptr, "a member with the same key joins");
+        memberlist_close(other, nullptr, nullptr);
         dataplane_fixture_stop(&b);
 }
 

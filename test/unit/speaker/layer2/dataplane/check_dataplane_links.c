@@ -33,17 +33,17 @@ static const struct link_state_iface *link_of(const struct dataplane_fixture *b,
         for (size_t i = 0; i < b->n_links; i++)
                 if (strcmp(b->links[i].name, name) == 0)
                         return &b->links[i];
-        return NULL;
+        return nullptr;
 }
 
 static bool is_present(struct dataplane_fixture *b, const void *name)
 {
-        return link_of(b, name) != NULL;
+        return link_of(b, name) != nullptr;
 }
 
 static bool is_absent(struct dataplane_fixture *b, const void *name)
 {
-        return link_of(b, name) == NULL;
+        return link_of(b, name) == nullptr;
 }
 
 static bool is_up(struct dataplane_fixture *b, const void *name)
@@ -131,7 +131,7 @@ TEST(announces_after_unobserved_carrier_flap)
         int b0 = lan_new_with_link();
 
         dataplane_fixture_start_inline(&b);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.10");
         /* Each round sends both an ARP request and an ARP reply. */
         for (unsigned i = 0; i < 2 * ANNOUNCE_ROUNDS; i++)
                 dataplane_fixture_until_announced(&b, b0, "192.0.2.10", A0);
@@ -159,7 +159,7 @@ static void on_links_changed(void *ctx)
 TEST(no_link_change_is_missed_during_a_stall, .rows = 2)
 {
         static const uint8_t mac[6] = { 2, 0, 0, 0, 0x55, 0x66 };
-        struct netlink_monitor *l = NULL;
+        struct netlink_monitor *l = nullptr;
         unsigned n_changes = 0;
         bool closed = false;
         uv_loop_t loop;
@@ -167,7 +167,7 @@ TEST(no_link_change_is_missed_during_a_stall, .rows = 2)
         lan_new();
         lan_veth("a0", "b0", 0);
         ck_assert_int_eq(uv_loop_init(&loop), 0);
-        ck_assert_int_eq(netlink_monitor_new(&l, &loop, on_links_changed, &n_changes, NULL), 0);
+        ck_assert_int_eq(netlink_monitor_new(&l, &loop, on_links_changed, &n_changes, nullptr), 0);
         while (n_changes == 0)
                 (void)uv_run(&loop, UV_RUN_ONCE);
         /* With 40 changes nothing overflows, but several reads are needed. */
@@ -200,13 +200,13 @@ TEST(follows_interface_rename)
         int b0 = lan_new_with_link();
 
         lan_veth("a1", "b1", 1);
-        dataplane_fixture_start(&b, NULL);
+        dataplane_fixture_start(&b, nullptr);
         DATAPLANE_FIXTURE_PUBLISH(&b, "lan", "192.0.2.10");
         dataplane_fixture_until(&b, is_present, "a0", "a0 is known");
         lan_ip("link set a0 name lan");
         dataplane_fixture_until_announced(&b, b0, "192.0.2.10", A0);
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.10"), A0);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11");
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.10", "192.0.2.11");
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.11");
         lan_ip("link set lan name lan0");
         dataplane_fixture_until(&b, is_present, "lan0", "the new name is known");
@@ -270,14 +270,14 @@ TEST(handles_many_interfaces)
                 lan_ip("link set %s netns THERE up", name[1]);
         }
         last = lan_socket(name[1], true);
-        dataplane_fixture_start(&b, NULL);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "2001:db8::10");
+        dataplane_fixture_start(&b, nullptr);
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.10", "2001:db8::10");
         dataplane_fixture_until(&b, all_open, &n, "all sockets are open");
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, last, "192.0.2.10"), (n - 1) << 8 | 0x0a);
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, last, "2001:db8::10"), (n - 1) << 8 | 0x0a);
         for (unsigned i = 0; i < n; i++)
                 lan_ip("link del a%u", i);
-        dataplane_fixture_until(&b, all_removed, NULL, "all are gone");
+        dataplane_fixture_until(&b, all_removed, nullptr, "all are gone");
         dataplane_fixture_stop(&b);
 }
 
@@ -292,7 +292,7 @@ TEST(interfaces_with_subnets_are_listed_first)
         lan_veth("bond0", "b1", 1);
         for (int i = 1; i <= 5; i++)
                 lan_ip("addr add 192.0.2.%d/24 dev bond0", i);
-        dataplane_fixture_start(&b, NULL);
+        dataplane_fixture_start(&b, nullptr);
         dataplane_fixture_until(&b, is_present, "pod1", "both are known");
         ck_assert_str_eq(b.links[0].name, "bond0");
         ck_assert_uint_le(b.links[0].n_subnets, 2); /* One IPv4 subnet, plus fe80::/64. */
@@ -305,7 +305,7 @@ TEST(late_interface_is_announced_on)
         int b1;
 
         (void)lan_new_with_link();
-        dataplane_fixture_start(&b, NULL);
+        dataplane_fixture_start(&b, nullptr);
         DATAPLANE_FIXTURE_PUBLISH(&b, "a1", "192.0.2.10");
         dataplane_fixture_until(&b, is_up, "a0", "a0 is known");
         lan_ip("link add a1 address 02:00:00:00:01:0a type veth peer name b1 netns THERE");
@@ -324,8 +324,8 @@ TEST(bridge_replies_instead_of_its_port)
 
         lan_ip("link add br0 address 02:00:00:00:99:99 type bridge");
         lan_ip("link set br0 up");
-        dataplane_fixture_start(&b, NULL);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
+        dataplane_fixture_start(&b, nullptr);
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.10");
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.10"), A0);
         lan_ip("link set a0 master br0");
         dataplane_fixture_until(&b, is_absent, "a0", "a0 is a port now");
@@ -355,8 +355,8 @@ TEST(no_reply_for_address_on_the_interface)
         struct dataplane_fixture b;
         int b0 = lan_new_with_link();
 
-        dataplane_fixture_start(&b, NULL);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11");
+        dataplane_fixture_start(&b, nullptr);
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.10", "192.0.2.11");
         lan_ip("addr add 192.0.2.10/24 dev a0");
         for (unsigned i = 0; i < DATAPLANE_FIXTURE_TIMEOUT_MS; i++) {
                 /* Wait until the dataplane thread has seen the address. */
@@ -395,8 +395,8 @@ TEST(two_nics_on_one_lan_reply_once)
         int br0;
 
         br0 = lan_new_with_two_links();
-        dataplane_fixture_start(&b, NULL);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11");
+        dataplane_fixture_start(&b, nullptr);
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.10", "192.0.2.11");
         dataplane_fixture_until(&b, sharing, &two, "both cards are found on one LAN");
         /* The NIC with the lower interface index replies. */
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, br0, "192.0.2.10"), A0);
@@ -431,7 +431,7 @@ TEST(detects_nic_moved_to_another_lan)
 
         br0 = lan_new_with_two_links();
         dataplane_fixture_start(&b, &often);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.10");
         dataplane_fixture_until(&b, sharing, &two, "both cards are found on one LAN");
         lan_ip_remote("link add br1 address 02:ff:00:00:00:01 type bridge");
         lan_ip_remote("link set br1 up");
@@ -458,7 +458,8 @@ TEST(vips_restricted_to_one_nic_keep_lan_shared)
 
         br0 = lan_new_with_two_links();
         dataplane_fixture_start(&b, &often);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11@a1", "192.0.2.12@a1", "192.0.2.13@a1");
+        DATAPLANE_FIXTURE_PUBLISH(
+                &b, nullptr, "192.0.2.10", "192.0.2.11@a1", "192.0.2.12@a1", "192.0.2.13@a1");
         dataplane_fixture_until(&b, sharing, &two, "both cards are found on one LAN");
         while (lan_receive(br0, frame) > 0)
                 continue;
@@ -488,12 +489,13 @@ TEST(family_restricted_to_one_nic_keeps_lan_shared)
 
         br0 = lan_new_with_two_links();
         dataplane_fixture_start(&b, &once);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.10");
         dataplane_fixture_until(&b, sharing, &two, "both cards are found on one LAN");
         for (int part = 0; part < 2; part++) {
                 /* First wait for the IPv4 burst to end, then for the IPv6 bursts. */
                 if (part == 1)
-                        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "2001:db8::1@a0", "2001:db8::2@a0");
+                        DATAPLANE_FIXTURE_PUBLISH(
+                                &b, nullptr, "192.0.2.10", "2001:db8::1@a0", "2001:db8::2@a0");
                 for (uint64_t end = uv_hrtime() + (part ? 2500000000 : 4800000000); uv_hrtime() < end;) {
                         dataplane_fixture_step(&b);
                         for (size_t len; (len = lan_receive(br0, frame)) > 0;)
@@ -523,8 +525,8 @@ TEST(nics_with_duplicate_macs_all_reply)
         lan_ip_remote("link set b2 master br1");
         lan_ip_remote("link set b3 master br1");
         lan_ip_remote("link set br1 up");
-        dataplane_fixture_start(&b, NULL);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
+        dataplane_fixture_start(&b, nullptr);
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.10");
         dataplane_fixture_until_counted(
                 &b, "metallb_layer2_dropped_total{protocol=\"arp\",reason=\"own\"}", 8);
         ck_assert_double_eq(dataplane_fixture_metric(&b, "metallb_layer2_shared_interfaces"), 0);
@@ -546,7 +548,7 @@ TEST(only_allowed_nic_replies)
         int br0;
 
         br0 = lan_new_with_two_links();
-        dataplane_fixture_start(&b, NULL);
+        dataplane_fixture_start(&b, nullptr);
         DATAPLANE_FIXTURE_PUBLISH(&b, "a1", "192.0.2.10", "192.0.2.11");
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, br0, "192.0.2.10"), A1);
         ck_assert_uint_eq(dataplane_fixture_answers_before(&b, br0, "192.0.2.11", "192.0.2.10"), 1);
@@ -569,11 +571,11 @@ TEST(macvlan_and_parent_reply_once)
 
         lan_ip("link add mv0 link a0 address 02:00:00:00:77:77 type macvlan mode bridge");
         lan_ip("link set mv0 up");
-        dataplane_fixture_start(&b, NULL);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11");
+        dataplane_fixture_start(&b, nullptr);
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.10", "192.0.2.11");
         dataplane_fixture_until(&b, sharing, &two, "both are known to share the LAN");
         dataplane_fixture_until(
-                &b, both_open, NULL, "both have a socket: until then the one that has answers");
+                &b, both_open, nullptr, "both have a socket: until then the one that has answers");
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.10"), A0);
         ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "192.0.2.11", "192.0.2.10"), 1);
         DATAPLANE_FIXTURE_PUBLISH(&b, "mv0", "192.0.2.10", "192.0.2.11");
@@ -618,12 +620,12 @@ TEST(dead_socket_is_reopened)
         int b0 = lan_new_with_link();
 
         lan_veth("other", "p1", 1);
-        dataplane_fixture_start(&b, NULL);
+        dataplane_fixture_start(&b, nullptr);
         DATAPLANE_FIXTURE_PUBLISH(&b, "a0", "192.0.2.10");
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         kill_socket("a0", "other", b0);
         lan_ip("link del other");
-        dataplane_fixture_until(&b, reopened, NULL, "the dead socket is noticed");
+        dataplane_fixture_until(&b, reopened, nullptr, "the dead socket is noticed");
         dataplane_fixture_until_announced(&b, b0, "192.0.2.10", A0);
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         dataplane_fixture_stop(&b);
@@ -636,13 +638,13 @@ TEST(survives_concurrent_changes)
         struct dataplane_fixture b;
         int b0 = lan_new_with_link();
 
-        dataplane_fixture_start(&b, NULL);
+        dataplane_fixture_start(&b, nullptr);
         for (unsigned i = 0; i < 60; i++) {
                 if (i % 2)
-                        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "fd00::10");
+                        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.10", "fd00::10");
                 else
                         DATAPLANE_FIXTURE_PUBLISH(
-                                &b, i % 4 ? "a0" : NULL, "192.0.2.10", "192.0.2.11", "fd00::11");
+                                &b, i % 4 ? "a0" : nullptr, "192.0.2.10", "192.0.2.11", "fd00::11");
                 if (i % 10 == 5)
                         lan_veth("a1", "b1", 1);
                 if (i % 10 == 9)
@@ -657,7 +659,7 @@ TEST(survives_concurrent_changes)
                         dataplane_fixture_step(&b);
                 }
         }
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "fd00::10");
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.10", "fd00::10");
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.10"), A0);
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "fd00::10"), A0);
         dataplane_fixture_stop(&b);
@@ -702,7 +704,7 @@ TEST(open_failure_on_removed_interface_is_reported_late)
                 .on_state = on_failure,
                 .ctx = &f,
         };
-        struct packet_socket *r = NULL;
+        struct packet_socket *r = nullptr;
         bool closed = false;
         uint64_t begun;
         uv_loop_t loop;

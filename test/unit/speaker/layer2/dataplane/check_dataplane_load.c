@@ -56,8 +56,8 @@ static struct desired *build_set(unsigned n)
         struct desired *d = desired_new(n + 1);
 
         for (unsigned i = 0; i < n; i++)
-                desired_add(d, &(struct ip){ IP_V4, { 10, 9, (uint8_t)(i >> 8), (uint8_t)i } }, NULL, 0);
-        desired_add(d, &(struct ip){ IP_V4, { 10, 9, 200, 1 } }, NULL, 0);
+                desired_add(d, &(struct ip){ IP_V4, { 10, 9, (uint8_t)(i >> 8), (uint8_t)i } }, nullptr, 0);
+        desired_add(d, &(struct ip){ IP_V4, { 10, 9, 200, 1 } }, nullptr, 0);
         desired_seal(d);
         return d;
 }
@@ -182,7 +182,7 @@ TEST(announcements_are_retried_when_tx_queue_is_full)
 /* Builds a partial set from "+ADDRESS" (add) or "-ADDRESS" (remove). */
 static struct desired *partial_set(const char *text)
 {
-        struct desired *d = dataplane_fixture_desired(NULL, (const char *const[]){ text + 1, NULL });
+        struct desired *d = dataplane_fixture_desired(nullptr, (const char *const[]){ text + 1, nullptr });
 
         d->is_partial = true;
         d->vips[0].removed = text[0] == '-';
@@ -201,10 +201,10 @@ TEST(applies_partial_sets, .rows = 2)
         lan_veth("a0", "b0", 0);
         b0 = lan_socket("b0", true);
         if (_i == 0)
-                dataplane_fixture_start(&b, NULL);
+                dataplane_fixture_start(&b, nullptr);
         else
                 dataplane_fixture_start_inline(&b);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "10.9.0.0", "10.9.0.1", "10.9.0.2", "10.9.200.1");
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "10.9.0.0", "10.9.0.1", "10.9.0.2", "10.9.200.1");
         (void)dataplane_fixture_until_answered(&b, b0, "10.9.0.0");
         for (size_t i = 0; i < ARRAY_LEN(changes); i++) {
                 struct desired *d = partial_set(changes[i]);
@@ -231,7 +231,7 @@ TEST(partial_set_carries_node_eligibility)
 
         lan_new();
         dataplane_fixture_start_inline(&b);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "10.9.0.0");
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "10.9.0.0");
         for (int out = 1; out >= 0; out--) {
                 struct desired *d = partial_set("+10.9.0.1");
                 struct failover_flags flags;
@@ -244,7 +244,7 @@ TEST(partial_set_carries_node_eligibility)
         dataplane_fixture_stop(&b);
 }
 
-/* Provided by the sanitizers, and NULL in other builds. */
+/* Provided by the sanitizers, and nullptr in other builds. */
 int install_allocation_hooks(void (*on_malloc)(const volatile void *p, size_t size),
         void (*on_free)(const volatile void *p)) __asm__("__sanitizer_install_malloc_and_free_hooks")
         __attribute__((weak));
@@ -272,7 +272,7 @@ TEST(reply_allocates_nothing, .rows = 2)
         if (install_allocation_hooks && n_allocations == 0)
                 ck_assert(install_allocation_hooks(count_allocation, ignore_free));
         dataplane_fixture_start_inline(&b);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, vip);
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, vip);
         (void)dataplane_fixture_until_answered(&b, b0, vip);
         while (dataplane_fixture_answered(b0, vip, mac))
                 continue;
@@ -282,7 +282,7 @@ TEST(reply_allocates_nothing, .rows = 2)
                 &b.inline_loop->responder, &b.inline_loop->ifaces.v[0]->family[_i], frame, len, UINT64_MAX);
         after = n_allocations;
         ck_assert_uint_eq(after, before);
-        ck_assert_int_eq(before > 0, install_allocation_hooks != NULL); /* The hook counts. */
+        ck_assert_int_eq(before > 0, install_allocation_hooks != nullptr); /* The hook counts. */
         ck_assert_int_eq(
                 poll(&(struct pollfd){ .fd = b0, .events = POLLIN }, 1, DATAPLANE_FIXTURE_TIMEOUT_MS), 1);
         ck_assert(dataplane_fixture_answered(b0, vip, mac));

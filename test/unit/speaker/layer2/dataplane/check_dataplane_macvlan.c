@@ -48,8 +48,8 @@ TEST(pod_on_macvlan_is_answered, .rows = ARRAY_LEN(family_cases))
         int b0 = setup_lan(), pod = add_pod();
         struct dataplane_fixture b;
 
-        dataplane_fixture_start(&b, NULL);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, family_cases[0].vip, family_cases[1].vip);
+        dataplane_fixture_start(&b, nullptr);
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, family_cases[0].vip, family_cases[1].vip);
         dataplane_fixture_until_announced(&b, b0, family_cases[_i].vip, 0x0a);
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, pod, family_cases[_i].vip), MV0);
         dataplane_fixture_stop(&b);
@@ -62,9 +62,9 @@ TEST(request_on_both_interfaces_is_answered_once)
         int b0 = setup_lan();
         uint8_t mac[6];
 
-        dataplane_fixture_start(&b, NULL);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
-        dataplane_fixture_until(&b, both_open, NULL, "both interfaces have a socket");
+        dataplane_fixture_start(&b, nullptr);
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.10");
+        dataplane_fixture_until(&b, both_open, nullptr, "both interfaces have a socket");
         dataplane_fixture_until_announced(&b, b0, "192.0.2.10", 0x0a);
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.10"), A0);
         dataplane_fixture_until_counted(&b, SEGMENT_DROPS, 1); /* mv0 drops the request. */
@@ -85,7 +85,7 @@ TEST(frame_for_upper_device_is_not_answered_on_parent, .rows = ARRAY_LEN(family_
 
         lan_ip("link del mv0");
         lan_ip("link add mv0 up link a0 type macvlan mode passthru");
-        dataplane_fixture_start(&b, NULL);
+        dataplane_fixture_start(&b, nullptr);
         DATAPLANE_FIXTURE_PUBLISH(&b, "a0", vip, sentinel);
         dataplane_fixture_until_announced(&b, b0, vip, 0x0a);
         dataplane_fixture_request_unicast(b0, vip, family_cases[_i].client, a0_mac);

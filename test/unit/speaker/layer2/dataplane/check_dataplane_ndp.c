@@ -25,8 +25,8 @@ TEST(replies_only_for_owned_vips)
         struct dataplane_fixture b;
         int b0 = lan_new_with_link();
 
-        dataplane_fixture_start(&b, NULL);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::10", "fd00::11", "192.0.2.10");
+        dataplane_fixture_start(&b, nullptr);
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "fd00::10", "fd00::11", "192.0.2.10");
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "fd00::10"), A0);
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.10"), A0);
         ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "fd00::11", "fd00::10"), 1);
@@ -35,7 +35,7 @@ TEST(replies_only_for_owned_vips)
         ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "fd01::10", "fd00::10"), 0);
         ck_assert_double_ge(
                 dataplane_fixture_metric(&b, "metallb_layer2_responses_sent{ip=\"fd00::10\"}"), 1);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::10");
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "fd00::10");
         /* The remaining VIP's announcement burst continues. */
         dataplane_fixture_until_announced(&b, b0, "fd00::10", A0);
         ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "fd00::11", "fd00::10"), 0);
@@ -97,10 +97,10 @@ TEST(replies_to_dad_probe)
         int b0 = lan_new_with_link();
 
         dataplane_fixture_start(&b, &(struct dataplane_conf){ .refresh_ms = UINT32_MAX });
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::10");
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "fd00::10");
         for (unsigned i = 0; i < 5; i++)
                 (void)next_advert(&b, b0, "fd00::10"); /* Consume the initial announcement burst. */
-        dataplane_fixture_request(b0, "fd00::10", NULL);
+        dataplane_fixture_request(b0, "fd00::10", nullptr);
         m = next_advert(&b, b0, "fd00::10");
         ck_assert_int_eq(m.flags, NDP_OVERRIDE);
         ck_assert_mem_eq(m.eth_dst, "\x33\x33\0\0\0\x01", 6);
@@ -113,14 +113,14 @@ static const struct {
         const char *name;
         size_t at, n;
         uint8_t bytes[6];
-        const char *counter; /* The expected drop reason; NULL if the kernel filter drops the frame. */
+        const char *counter; /* The expected drop reason; nullptr if the kernel filter drops the frame. */
 } ignored_cases[] = {
-        { "hop limit 64", 21, 1, { 64 }, NULL },
+        { "hop limit 64", 21, 1, { 64 }, nullptr },
         { "checksum", 56, 2, { 0xde, 0xad }, "malformed" },
         { "code 1", 55, 1, { 1 }, "malformed" },
         { "option of length 0", 79, 1, { 0 }, "malformed" },
-        { "unicast to another host", 0, 6, { 2, 9, 9, 9, 9, 9 }, NULL },
-        { "fragment", 20, 1, { 44 }, NULL },
+        { "unicast to another host", 0, 6, { 2, 9, 9, 9, 9, 9 }, nullptr },
+        { "fragment", 20, 1, { 44 }, nullptr },
         { "target is multicast", 62, 1, { 0xff }, "malformed" },
 };
 
@@ -140,8 +140,8 @@ TEST(ignores_invalid_and_unrelated_frames, .rows = ARRAY_LEN(ignored_cases))
         size_t len;
         int b0 = lan_new_with_link();
 
-        dataplane_fixture_start(&b, NULL);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::10", "fd00::11");
+        dataplane_fixture_start(&b, nullptr);
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "fd00::10", "fd00::11");
         (void)dataplane_fixture_until_answered(&b, b0, "fd00::10");
         (void)dataplane_fixture_until_answered(&b, b0, "fd00::11");
         while (dataplane_fixture_answered(b0, "fd00::11", mac))
@@ -165,12 +165,12 @@ TEST(reports_conflict)
         int b0 = lan_new_with_link();
 
         dataplane_fixture_start_with_memberlist(&b);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::10");
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "fd00::10");
         (void)dataplane_fixture_until_answered(&b, b0, "fd00::10");
         ck_assert_int_eq(ip_parse(&ip, "fd00::10"), 0);
         ndp_build_announcement(frame, &ip, dataplane_fixture_client_mac);
         lan_send(b0, frame, sizeof(frame));
-        dataplane_fixture_until(&b, dataplane_fixture_has_conflict, NULL, "a conflict is told");
+        dataplane_fixture_until(&b, dataplane_fixture_has_conflict, nullptr, "a conflict is told");
         ck_assert(ip_equal(&b.conflict.ip, &ip));
         ck_assert_mem_eq(b.conflict.mac, dataplane_fixture_client_mac, 6);
         ck_assert_str_eq(b.conflict.link, "a0");
@@ -214,12 +214,12 @@ TEST(joins_solicited_node_groups)
         int b0 = lan_new_with_link();
 
         lan_veth("a1", "b1", 1);
-        dataplane_fixture_start(&b, NULL);
+        dataplane_fixture_start(&b, nullptr);
         /* These two addresses share one solicited-node group. */
         DATAPLANE_FIXTURE_PUBLISH(&b, "a0", "fd00::10", "fd01::10");
         until_group(&b, "a0", G10, true);
         until_group(&b, "a1", G10, false);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::10", "fd00::11");
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "fd00::10", "fd00::11");
         until_group(&b, "a1", G10, true);
         until_group(&b, "a1", G11, true);
         until_group(&b, "a0", G11, true);
@@ -236,7 +236,7 @@ TEST(joins_solicited_node_groups)
         lan_ip("link set a0 up");
         until_group(&b, "a0", G10, true);
         (void)dataplane_fixture_until_answered(&b, b0, "fd00::10");
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::11");
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "fd00::11");
         until_group(&b, "a0", G10, false);
         until_group(&b, "a1", G10, false);
         until_group(&b, "a1", G11, true);
@@ -250,7 +250,7 @@ TEST(joins_solicited_node_groups)
 TEST(removed_interface_causes_no_join_warning)
 {
         enum { ADDRESSES = 500, ROUNDS = 25 };
-        const char *texts[ADDRESSES + 1] = { NULL };
+        const char *texts[ADDRESSES + 1] = { nullptr };
         char text[ADDRESSES][24];
         struct dataplane_fixture b;
         int b0 = lan_new_with_link();
@@ -259,8 +259,8 @@ TEST(removed_interface_causes_no_join_warning)
                 (void)snprintf(text[i], sizeof(text[i]), "fd00::20:%x", i * 16);
                 texts[i] = text[i];
         }
-        dataplane_fixture_start(&b, NULL);
-        dataplane_fixture_publish(&b, NULL, texts);
+        dataplane_fixture_start(&b, nullptr);
+        dataplane_fixture_publish(&b, nullptr, texts);
         (void)dataplane_fixture_until_answered(&b, b0, text[0]);
         for (unsigned i = 0; i < ROUNDS; i++) {
                 lan_veth("a1", "b1", 1);
@@ -278,10 +278,10 @@ TEST(removed_interface_causes_no_join_warning)
 
 static const struct many_groups_case {
         unsigned n;
-        /* The sysctl that limits a socket's option memory; NULL leaves the value unchanged. */
+        /* The sysctl that limits a socket's option memory; nullptr leaves the value unchanged. */
         const char *optmem_max;
 } many_groups_cases[] = {
-        { 700, NULL }, /* More than twice MCAST_PER_SOCKET_MAX. */
+        { 700, nullptr }, /* More than twice MCAST_PER_SOCKET_MAX. */
         { 200, "2048" }, /* A socket then holds about thirty groups, and no sizable filter program. */
 };
 
@@ -333,8 +333,8 @@ TEST(spreads_many_groups_over_sockets, .rows = ARRAY_LEN(many_groups_cases))
                 texts[i] = text[i];
         }
         (void)snprintf(last, sizeof(last), "%s", text[n - 1]);
-        dataplane_fixture_start(&b, NULL);
-        dataplane_fixture_publish(&b, NULL, texts);
+        dataplane_fixture_start(&b, nullptr);
+        dataplane_fixture_publish(&b, nullptr, texts);
         dataplane_fixture_until(&b, group_count_is, &n, "all groups are joined");
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "fd00::10:0"), A0);
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, last), A0);
@@ -346,9 +346,9 @@ TEST(spreads_many_groups_over_sockets, .rows = ARRAY_LEN(many_groups_cases))
                         1);
         ck_assert_msg(b.n_warnings == 0, "%s", b.last_warning);
         files = open_files();
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, last);
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, last);
         dataplane_fixture_until(&b, group_count_is, &one, "all but one are left");
-        dataplane_fixture_publish(&b, NULL, texts);
+        dataplane_fixture_publish(&b, nullptr, texts);
         dataplane_fixture_until(&b, group_count_is, &n, "all are joined again");
         ck_assert_uint_eq(open_files(), files); /* The existing sockets are reused. */
         dataplane_fixture_stop(&b);
@@ -364,8 +364,8 @@ TEST(replies_with_ipv6_disabled_on_interface)
         int b0 = lan_new_with_link();
 
         lan_sysctl(false, "net/ipv6/conf/a0/disable_ipv6", "1");
-        dataplane_fixture_start(&b, NULL);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::10");
+        dataplane_fixture_start(&b, nullptr);
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "fd00::10");
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "fd00::10"), A0);
         dataplane_fixture_until_announced(&b, b0, "fd00::10", A0);
         ck_assert_msg(!strstr(b.last_warning, "neighbor cache"), "%s", b.last_warning);
@@ -387,8 +387,8 @@ TEST(announcement_corrects_the_nodes_own_neighbor_entry)
 
         lan_ip("addr add fd00::1/64 dev a0 nodad");
         lan_ip("neigh add fd00::10 lladdr 02:00:00:00:00:99 dev a0 nud stale");
-        dataplane_fixture_start(&b, NULL);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::10", "fd00::11");
+        dataplane_fixture_start(&b, nullptr);
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "fd00::10", "fd00::11");
         for (unsigned i = 0; i < 2; i++) {
                 m = next_advert(&b, b0, "fd00::10");
                 ck_assert_mem_eq(m.src, m.target, 16); /* The kernel's copy stays off the LAN. */
@@ -432,8 +432,8 @@ TEST(real_client_stays_reachable)
         lan_ip_remote("addr add fd00::2/64 dev b0 nodad");
         udp = lan_udp6(true);
         a0 = lan_socket("a0", false);
-        dataplane_fixture_start(&b, NULL);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::10");
+        dataplane_fixture_start(&b, nullptr);
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "fd00::10");
         (void)dataplane_fixture_until_answered(&b, b0, "fd00::10");
         ck_assert_int_eq(inet_pton(AF_INET6, "fd00::10", &to.sin6_addr), 1);
         count_client(a0, counts);

@@ -20,20 +20,20 @@ static const struct {
         const char *node_ip, *remote_command, *local_command;
         bool is_node;
 } cases[] = {
-        { "a Node on the LAN", "192.0.2.2", NULL, NULL, true },
+        { "a Node on the LAN", "192.0.2.2", nullptr, nullptr, true },
         { "a Node whose address is on another interface", "198.51.100.2", "addr add 198.51.100.2/32 dev lo",
-                NULL, true },
-        { "a Node with only an IPv6 address", "2001:db8::2", "addr add 2001:db8::2/64 dev b0 nodad", NULL,
+                nullptr, true },
+        { "a Node with only an IPv6 address", "2001:db8::2", "addr add 2001:db8::2/64 dev b0 nodad", nullptr,
                 true },
-        { "a Node that only the kernel knows", "198.51.100.2", NULL,
+        { "a Node that only the kernel knows", "198.51.100.2", nullptr,
                 "neigh add 198.51.100.2 lladdr 02:00:00:00:00:0b dev a0", true },
-        { "a Node that is the gateway", "192.0.2.2", NULL, "route add default via 192.0.2.2", true },
+        { "a Node that is the gateway", "192.0.2.2", nullptr, "route add default via 192.0.2.2", true },
         { "a gateway that answers for a Node", "198.51.100.2", "addr add 198.51.100.2/32 dev lo",
                 "route add default via 192.0.2.2", false },
         { "a host that answers for every address", "198.51.100.2", "route add local 198.51.100.0/24 dev lo",
-                NULL, false },
-        { "a Node whose own address is the VIP", VIP, "addr add " VIP "/32 dev lo", NULL, false },
-        { "a foreign host", "192.0.2.3", NULL, NULL, false },
+                nullptr, false },
+        { "a Node whose own address is the VIP", VIP, "addr add " VIP "/32 dev lo", nullptr, false },
+        { "a foreign host", "192.0.2.3", nullptr, nullptr, false },
 };
 
 static void run_for(struct dataplane_fixture *b, uint64_t ms)
@@ -44,7 +44,7 @@ static void run_for(struct dataplane_fixture *b, uint64_t ms)
 
 static bool is_node(struct dataplane_fixture *b, const void *arg UNUSED)
 {
-        return checks_find_node(&b->inline_loop->checks, 0, remote_mac) != NULL;
+        return checks_find_node(&b->inline_loop->checks, 0, remote_mac) != nullptr;
 }
 
 static bool was_claimed(struct dataplane_fixture *b, const void *arg UNUSED)
@@ -83,7 +83,7 @@ static int start(struct dataplane_fixture *b, const char *node_ip)
         dataplane_fixture_start_inline(b);
         dataplane_loop_set_nodes(b->inline_loop, node_macs_table_new(nodes, ARRAY_LEN(nodes)));
         dataplane_loop_set_desired(
-                b->inline_loop, dataplane_fixture_desired(NULL, (const char *const[]){ VIP, NULL }));
+                b->inline_loop, dataplane_fixture_desired(nullptr, (const char *const[]){ VIP, nullptr }));
         (void)dataplane_fixture_until_answered(b, b0, VIP);
         return b0;
 }
@@ -97,20 +97,20 @@ TEST(only_a_node_is_recognized, .rows = ARRAY_LEN(cases))
                 lan_ip_remote("%s", cases[_i].remote_command);
         if (cases[_i].local_command)
                 lan_ip("%s", cases[_i].local_command);
-        ck_assert(!is_node(&b, NULL)); /* No interface has heard a claim. */
+        ck_assert(!is_node(&b, nullptr)); /* No interface has heard a claim. */
         claim_vip(b0);
-        dataplane_fixture_until(&b, was_claimed, NULL, "the claim arrives");
+        dataplane_fixture_until(&b, was_claimed, nullptr, "the claim arrives");
         for (int i = 0; i < 2; i++) { /* The second lookup may have to resolve the gateway. */
-                (void)is_node(&b, NULL);
+                (void)is_node(&b, nullptr);
                 run_for(&b, 100);
         }
         if (cases[_i].is_node)
-                dataplane_fixture_until(&b, is_node, NULL, cases[_i].name);
+                dataplane_fixture_until(&b, is_node, nullptr, cases[_i].name);
         ck_assert_pstr_eq(
-                checks_find_node(&b.inline_loop->checks, 0, remote_mac), cases[_i].is_node ? "n4" : NULL);
+                checks_find_node(&b.inline_loop->checks, 0, remote_mac), cases[_i].is_node ? "n4" : nullptr);
         ck_assert_int_eq(checks_may_be_node(&b.inline_loop->checks, 0, remote_mac), cases[_i].is_node);
         /* After a second, the lookup of an unknown MAC address starts another sweep. */
-        dataplane_fixture_until(&b, sweep_timer_is_stopped, NULL, "the timer stops after the sweep");
+        dataplane_fixture_until(&b, sweep_timer_is_stopped, nullptr, "the timer stops after the sweep");
         dataplane_fixture_stop(&b);
 }
 
@@ -125,7 +125,7 @@ TEST(claims_of_a_node_are_no_conflicts, .rows = 2)
         lan_ip_remote("addr add 192.0.2.2/24 dev b0");
         dataplane_fixture_start_with_memberlist(&b);
         dataplane_set_nodes(b.dataplane, &node, 1);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, VIP);
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, VIP);
         (void)dataplane_fixture_until_answered(&b, b0, VIP);
         for (int i = 0; i < 2; i++) {
                 claim_vip(b0);
@@ -153,14 +153,14 @@ TEST(pod_requests_and_results_cross_the_thread_boundary)
         char node[16];
 
         (void)lan_new_with_link();
-        dataplane_fixture_start(&b, NULL);
+        dataplane_fixture_start(&b, nullptr);
         for (unsigned i = 1; i <= QUEUED_PODS_MAX + 1; i++) {
                 (void)snprintf(node, sizeof(node), "n%u", i);
                 events_emit(&b.dataplane->loop->events,
                         (struct dataplane_event){ DATAPLANE_READ_POD, .node = node });
                 dataplane_report_pod(b.dataplane, node, &(struct failover_pod){ .ended = true });
         }
-        dataplane_fixture_until(&b, pods_were_taken, NULL, "both queues are empty");
+        dataplane_fixture_until(&b, pods_were_taken, nullptr, "both queues are empty");
         ck_assert_str_eq(b.read_pod, "n256");
         dataplane_fixture_stop(&b);
 }
@@ -168,8 +168,8 @@ TEST(pod_requests_and_results_cross_the_thread_boundary)
 /* The VIP is allowed only on an interface that does not exist. In case 1 it is only probed. */
 TEST(node_is_not_unfit_for_a_vip_that_it_only_probes, .rows = 2)
 {
-        struct desired *d = dataplane_fixture_desired("absent0", (const char *const[]){ VIP, NULL });
-        CLEANUP(freep) struct dataplane_node_status *status = NULL;
+        struct desired *d = dataplane_fixture_desired("absent0", (const char *const[]){ VIP, nullptr });
+        CLEANUP(freep) struct dataplane_node_status *status = nullptr;
         struct dataplane_fixture b;
 
         (void)lan_new_with_link();

@@ -19,7 +19,7 @@
 #define A0 0x000a
 
 #define PUBLISH_PROBE_FIRST(b, ...) \
-        dataplane_fixture_publish_probe_first((b), NULL, (const char *const[]){ __VA_ARGS__, NULL })
+        dataplane_fixture_publish_probe_first((b), nullptr, (const char *const[]){ __VA_ARGS__, nullptr })
 
 static bool has_probe_results(struct dataplane_fixture *b, const void *arg)
 {
@@ -42,7 +42,7 @@ TEST(announces_when_probes_go_unanswered, .rows = ARRAY_LEN(family_cases))
         struct dataplane_fixture b;
         int b0 = lan_new_with_link();
 
-        dataplane_fixture_start(&b, NULL);
+        dataplane_fixture_start(&b, nullptr);
         PUBLISH_PROBE_FIRST(&b, ips[0], ips[1]);
         until_probe_results(&b, 2);
         ck_assert_uint_eq(b.n_unanswered, 2);
@@ -65,7 +65,7 @@ TEST(blocks_when_another_host_answers, .rows = ARRAY_LEN(family_cases))
                 lan_ip_remote("addr add %s/24 dev b0", ips[0]);
         else
                 lan_ip_remote("addr add %s/64 dev b0 nodad", ips[0]);
-        dataplane_fixture_start(&b, NULL);
+        dataplane_fixture_start(&b, nullptr);
         PUBLISH_PROBE_FIRST(&b, ips[0], ips[1]);
         until_probe_results(&b, 2);
         ck_assert_uint_eq(b.n_unanswered, 1);
@@ -75,7 +75,7 @@ TEST(blocks_when_another_host_answers, .rows = ARRAY_LEN(family_cases))
         ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, ips[0], ips[1]), 0);
         ck_assert_uint_eq(b.n_conflicts, 0);
         /* A set without probe_first overrides the block. */
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, ips[0], ips[1]);
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, ips[0], ips[1]);
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, ips[0]), A0);
         dataplane_fixture_stop(&b);
 }
@@ -93,7 +93,7 @@ TEST(later_conflict_does_not_change_probe_result)
         until_probe_results(&b, 1);
         (void)dataplane_fixture_build_request(frame, "192.0.2.10", "192.0.2.10");
         lan_send(b0, frame, ARP_FRAME_LEN);
-        dataplane_fixture_until(&b, dataplane_fixture_has_conflict, NULL, "a conflict is told");
+        dataplane_fixture_until(&b, dataplane_fixture_has_conflict, nullptr, "a conflict is told");
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.10"), A0);
         ck_assert_uint_eq(b.n_unanswered, 1);
         ck_assert_uint_eq(b.n_answered, 0);
@@ -110,7 +110,7 @@ TEST(sends_three_arp_probes)
         size_t len;
         int b0 = lan_new_with_link();
 
-        dataplane_fixture_start(&b, NULL);
+        dataplane_fixture_start(&b, nullptr);
         PUBLISH_PROBE_FIRST(&b, "192.0.2.11");
         until_probe_results(&b, 1);
         while ((len = lan_receive(b0, frame)) > 0) {
@@ -140,13 +140,13 @@ TEST(probing_waits_for_an_interface)
         int b0;
 
         lan_new();
-        dataplane_fixture_start(&b, NULL);
+        dataplane_fixture_start(&b, nullptr);
         PUBLISH_PROBE_FIRST(&b, "192.0.2.10");
         dataplane_fixture_step(&b);
         lan_veth("a0", "b0", 0);
         b0 = lan_socket("b0", true);
         lan_ip_remote("addr add 192.0.2.10/24 dev b0");
-        dataplane_fixture_until(&b, has_link, NULL, "a socket is open");
+        dataplane_fixture_until(&b, has_link, nullptr, "a socket is open");
         until_probe_results(&b, 1);
         ck_assert_uint_eq(b.n_answered, 1);
         (void)b0;
@@ -178,9 +178,9 @@ TEST(failed_socket_does_not_delay_probes)
         none = (struct rlimit){ (rlim_t)dup(0), was.rlim_max }; /* The lowest free descriptor. */
         ck_assert_int_eq(close((int)none.rlim_cur), 0);
         ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &none), 0);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "2001:db8::10");
-        dataplane_fixture_until(&b, has_no_socket, NULL, "there is no socket for IPv6");
-        dataplane_fixture_until(&b, republish_until_result, NULL, "the LAN was asked");
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.10", "2001:db8::10");
+        dataplane_fixture_until(&b, has_no_socket, nullptr, "there is no socket for IPv6");
+        dataplane_fixture_until(&b, republish_until_result, nullptr, "the LAN was asked");
         ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &was), 0);
         dataplane_fixture_stop(&b);
 }
@@ -201,7 +201,7 @@ TEST(probe_of_another_host_does_not_block, .rows = 2)
         memcpy(m.eth_src, _i == 0 ? low : dataplane_fixture_client_mac, 6);
         memcpy(m.sha, m.eth_src, 6);
         arp_build(frame, &m);
-        dataplane_fixture_start(&b, NULL);
+        dataplane_fixture_start(&b, nullptr);
         PUBLISH_PROBE_FIRST(&b, "192.0.2.10");
         while (b.n_unanswered + b.n_answered == 0) {
                 /* Keep probing until there is a result, however slow the machine is. */
@@ -224,7 +224,7 @@ TEST(closes_while_probing, .rows = 12)
         struct dataplane_fixture b;
 
         (void)lan_new_with_link();
-        dataplane_fixture_start(&b, NULL);
+        dataplane_fixture_start(&b, nullptr);
         PUBLISH_PROBE_FIRST(&b, "192.0.2.10", "192.0.2.11", "2001:db8::10");
         for (int i = 0; i < 20 * _i; i++)
                 dataplane_fixture_step(&b);
@@ -251,8 +251,8 @@ static struct desired *set_with_two_candidates(void)
         struct desired *d = desired_new(1);
         struct candidate_list *list;
 
-        desired_add(d, &vip, NULL, 0);
-        list = candidate_list_get(NULL, entries, ARRAY_LEN(entries));
+        desired_add(d, &vip, nullptr, 0);
+        list = candidate_list_get(nullptr, entries, ARRAY_LEN(entries));
         desired_set_candidates(d, &vip, list);
         desired_seal(d);
         return d;
@@ -276,16 +276,16 @@ TEST(probes_after_suspend)
         dataplane_fixture_start(&b, &conf);
         gossip.name = "n2";
         gossip.bind = peer;
-        ck_assert_int_eq(memberlist_new(&other, &b.loop, &gossip, NULL), 0);
+        ck_assert_int_eq(memberlist_new(&other, &b.loop, &gossip, nullptr), 0);
         dataplane_set_peers(b.dataplane, &peer, 1, 0);
         dataplane_publish(b.dataplane, set_with_two_candidates());
-        dataplane_fixture_until(&b, two_members, NULL, "the other member is known");
+        dataplane_fixture_until(&b, two_members, nullptr, "the other member is known");
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         ck_assert_uint_eq(b.n_resumed, 0);
         clock_simulate_suspend(60000);
-        dataplane_fixture_until(&b, resumed, NULL, "the LAN is asked before it goes on");
+        dataplane_fixture_until(&b, resumed, nullptr, "the LAN is asked before it goes on");
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
-        memberlist_close(other, NULL, NULL);
+        memberlist_close(other, nullptr, nullptr);
         dataplane_fixture_stop(&b);
 }
 
@@ -317,7 +317,7 @@ static void count_frames(int fd, struct frame_counts *s)
  * MAC address. */
 TEST(probes_and_drops_stale_requests_after_stall, .rows = 2)
 {
-        const char *alone[] = { "192.0.2.10", NULL };
+        const char *alone[] = { "192.0.2.10", nullptr };
         struct frame_counts b0 = { .answers = 0 }, b1 = b0;
         bool taken = _i == 0;
         struct dataplane_fixture b;
@@ -327,7 +327,7 @@ TEST(probes_and_drops_stale_requests_after_stall, .rows = 2)
         lan_veth("a1", "b1", 1);
         fd1 = lan_socket("b1", true);
         dataplane_fixture_start_inline(&b);
-        dataplane_loop_set_desired(b.inline_loop, dataplane_fixture_desired(NULL, alone));
+        dataplane_loop_set_desired(b.inline_loop, dataplane_fixture_desired(nullptr, alone));
         (void)dataplane_fixture_until_answered(&b, fd0, "192.0.2.10");
         (void)dataplane_fixture_until_answered(&b, fd1, "192.0.2.10");
         for (unsigned i = 0; i < 32; i++)
@@ -359,7 +359,7 @@ TEST(probes_after_suspend_without_memberlist)
         int b0 = dataplane_fixture_start_answering(&b, "192.0.2.10");
 
         clock_simulate_suspend(60000);
-        dataplane_fixture_until(&b, resumed, NULL, "the LAN is asked before it goes on");
+        dataplane_fixture_until(&b, resumed, nullptr, "the LAN is asked before it goes on");
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         dataplane_fixture_stop(&b);
 }
@@ -371,7 +371,7 @@ TEST(full_probing_is_not_shortened_for_many_vips)
         const struct dataplane_conf conf = {
                 .node = "n1", .probes = 3, .probe_gap_ms = FAILOVER_PROBE_GAP_MS + 1
         };
-        const char *list[N + 1] = { NULL };
+        const char *list[N + 1] = { nullptr };
         char texts[N][IP_TEXT_MAX];
         struct tpacket_stats stats;
         socklen_t len = sizeof(stats);
@@ -390,7 +390,7 @@ TEST(full_probing_is_not_shortened_for_many_vips)
                 list[i] = texts[i];
         }
         dataplane_fixture_start(&b, &conf);
-        dataplane_fixture_publish_probe_first(&b, NULL, list);
+        dataplane_fixture_publish_probe_first(&b, nullptr, list);
         until_probe_results(&b, N);
         /* The count includes the frames that did not fit into the socket's buffer. */
         ck_assert_int_eq(getsockopt(b0, SOL_PACKET, PACKET_STATISTICS, &stats, &len), 0);

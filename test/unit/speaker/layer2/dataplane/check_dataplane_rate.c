@@ -24,7 +24,7 @@ TEST(probes_and_announcements_stay_within_the_limit)
         b0 = lan_socket("b0", true);
         dataplane_fixture_start(&b, &conf);
         start_ns = uv_hrtime();
-        dataplane_fixture_publish_probe_first(&b, NULL, vips);
+        dataplane_fixture_publish_probe_first(&b, nullptr, vips);
         while (announced != (1u << N) - 1) {
                 uint8_t frame[2048];
                 size_t len = lan_receive(b0, frame);

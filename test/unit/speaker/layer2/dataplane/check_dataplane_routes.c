@@ -72,7 +72,7 @@ static void expect_choice(struct dataplane_fixture *b, int fd, const char *vip, 
 {
         uint8_t frame[2048];
 
-        dataplane_fixture_until(b, shares_lan, NULL, "both interfaces are found on one LAN");
+        dataplane_fixture_until(b, shares_lan, nullptr, "both interfaces are found on one LAN");
         while (lan_receive(fd, frame) > 0)
                 continue;
         ck_assert_uint_eq(dataplane_fixture_until_answered(b, fd, vip), mac);
@@ -101,9 +101,9 @@ TEST(replies_and_announcements_follow_the_route, .rows = ARRAY_LEN(families))
         const int fd = new_lan(f);
         struct dataplane_fixture b;
 
-        start(&b, NULL, f->vip);
+        start(&b, nullptr, f->vip);
         expect_choice(&b, fd, f->vip, A1);
-        dataplane_fixture_until(&b, is_burst_over, NULL, "the first announcements end");
+        dataplane_fixture_until(&b, is_burst_over, nullptr, "the first announcements end");
         lan_ip("route add %s dev a0 metric 50", f->subnet);
         run_housekeeping(&b);
         dataplane_fixture_until(&b, failover_uses, "a0", "failover learns of the change");
@@ -123,7 +123,7 @@ TEST(choice_needs_no_announcement, .rows = ARRAY_LEN(families))
         struct dataplane_fixture b;
 
         (void)new_lan(f);
-        start(&b, NULL, f->vip);
+        start(&b, nullptr, f->vip);
         ck_assert(!b.inline_loop->ifaces.v[0]->shared);
         ck_assert_uint_eq(best_mac(&b, f->vip), A1);
         dataplane_fixture_stop(&b);
@@ -138,7 +138,7 @@ TEST(local_addresses_do_not_hide_the_route, .rows = ARRAY_LEN(families))
 
         lan_ip("addr add %s dev lo", f->vip);
         lan_ip("addr add %s dev lo", f->first);
-        start(&b, NULL, f->vip);
+        start(&b, nullptr, f->vip);
         ck_assert_uint_eq(best_mac(&b, f->vip), A1);
         dataplane_fixture_until_announced(&b, fd, f->vip, A1);
         dataplane_fixture_stop(&b);
@@ -152,7 +152,7 @@ TEST(host_route_does_not_hide_the_route, .rows = 2 * ARRAY_LEN(families))
         struct dataplane_fixture b;
 
         lan_ip(_i % 2 ? "route add prohibit %s" : "route add %s dev a0", f->first);
-        start(&b, NULL, f->vip);
+        start(&b, nullptr, f->vip);
         expect_choice(&b, fd, f->vip, A1);
         dataplane_fixture_stop(&b);
 }
@@ -166,7 +166,7 @@ TEST(routes_to_both_halves_outrank_the_subnets_route)
         lan_ip("route add 192.0.2.0/25 dev a1");
         lan_ip("route add 192.0.2.128/25 dev a1");
         lan_ip("route add 192.0.2.240/28 dev a0");
-        start(&b, NULL, families->vip);
+        start(&b, nullptr, families->vip);
         expect_choice(&b, fd, families->vip, A1);
         dataplane_fixture_stop(&b);
 }
@@ -178,7 +178,7 @@ TEST(default_route_decides_while_the_subnets_route_is_unknown)
 
         lan_ip("route add default via 192.0.2.1 dev a1");
         lan_ip("route add prohibit 192.0.2.0/24");
-        start(&b, NULL, families->vip);
+        start(&b, nullptr, families->vip);
         expect_choice(&b, fd, families->vip, A1);
         dataplane_fixture_stop(&b);
 }
@@ -190,7 +190,7 @@ TEST(choice_stays_without_a_route_through_either_interface, .rows = ARRAY_LEN(fa
         struct dataplane_fixture b;
 
         lan_veth("a2", "b2", 2);
-        start(&b, NULL, f->vip);
+        start(&b, nullptr, f->vip);
         lan_ip("route flush %s", f->subnet);
         run_housekeeping(&b);
         expect_choice(&b, fd, f->vip, A1);
@@ -209,7 +209,7 @@ TEST(choice_stays_if_no_socket_can_be_opened)
         struct dataplane_fixture b;
         struct rlimit files;
 
-        start(&b, NULL, families->vip);
+        start(&b, nullptr, families->vip);
         expect_choice(&b, fd, families->vip, A1);
         lan_ip("route add %s dev a0 metric 50", families->subnet);
         ck_assert_int_eq(getrlimit(RLIMIT_NOFILE, &files), 0);
@@ -227,7 +227,7 @@ TEST(choice_survives_a_new_lease, .rows = ARRAY_LEN(families))
         const int fd = new_lan(f);
         struct dataplane_fixture b;
 
-        start(&b, NULL, f->vip);
+        start(&b, nullptr, f->vip);
         expect_choice(&b, fd, f->vip, A1);
         lan_ip("addr del %s dev a1", f->a1);
         wait_for_link_event(&b);
@@ -247,7 +247,7 @@ TEST(each_subnet_has_its_own_route)
         lan_ip("addr add 198.51.100.3/24 dev a1 metric 600");
         lan_ip("route add default via 192.0.2.1 dev a0");
         dataplane_fixture_start_inline(&b);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "198.51.100.10");
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.10", "198.51.100.10");
         expect_choice(&b, fd, "192.0.2.10", A1);
         expect_choice(&b, fd, "198.51.100.10", A0);
         dataplane_fixture_stop(&b);
@@ -260,7 +260,7 @@ TEST(default_route_decides_outside_the_subnets, .rows = ARRAY_LEN(families))
         struct dataplane_fixture b;
 
         lan_ip("route add default via %s dev a1", f->gateway);
-        start(&b, NULL, f->off_subnet_vip);
+        start(&b, nullptr, f->off_subnet_vip);
         ck_assert_uint_eq(best_mac(&b, f->off_subnet_vip), A1);
         expect_choice(&b, fd, f->off_subnet_vip, A1);
         dataplane_fixture_stop(&b);
@@ -275,9 +275,9 @@ TEST(default_route_decides_without_a_common_subnet)
 
         lan_ip("addr add 192.0.2.3/24 dev a1");
         lan_ip("route add default via 192.0.2.1 dev a1");
-        start(&b, NULL, "203.0.113.10");
+        start(&b, nullptr, "203.0.113.10");
         t = &b.inline_loop->ifaces;
-        dataplane_fixture_until(&b, shares_lan, NULL, "both interfaces are found on one LAN");
+        dataplane_fixture_until(&b, shares_lan, nullptr, "both interfaces are found on one LAN");
         run_housekeeping(&b);
         expect_choice(&b, fd, "203.0.113.10", A1);
         /* The other direction of the pair may have been learned since. Each change is reported once. */
@@ -306,7 +306,7 @@ TEST(route_does_not_choose_among_lans, .rows = 2)
         lan_ip("addr add 192.0.2.3/24 dev usb");
         lan_ip("addr add 198.51.100.2/24 dev other");
         lan_ip("route add default via 192.0.2.1 dev usb");
-        start(&b, NULL, "203.0.113.10");
+        start(&b, nullptr, "203.0.113.10");
         ck_assert_uint_eq(best_mac(&b, "203.0.113.10"), _i == 0 ? 0x020a : A0);
         dataplane_fixture_stop(&b);
 }
@@ -319,7 +319,7 @@ TEST(subnet_and_advertisement_outrank_the_route)
         lan_ip("addr add 198.51.100.2/24 dev a0");
         lan_ip("route add default via 192.0.2.1 dev a1");
         dataplane_fixture_start_inline(&b);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11@a0", "198.51.100.10");
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.10", "192.0.2.11@a0", "198.51.100.10");
         expect_choice(&b, fd, "192.0.2.10", A1);
         expect_choice(&b, fd, "192.0.2.11", A0);
         expect_choice(&b, fd, "198.51.100.10", A0);
@@ -333,7 +333,7 @@ TEST(route_to_a_pod_device_does_not_count)
 
         lan_ip("link set a1 down");
         lan_ip("link set a1 name cni0 up");
-        start(&b, NULL, families->vip);
+        start(&b, nullptr, families->vip);
         expect_choice(&b, fd, families->vip, A0);
         dataplane_fixture_stop(&b);
 }
@@ -346,7 +346,7 @@ TEST(subnets_may_have_different_lengths)
         (void)lan_new_with_two_links();
         lan_ip("addr add 10.0.0.2/16 dev a0");
         lan_ip("addr add 10.0.7.3/24 dev a1");
-        start(&b, NULL, "10.0.7.10");
+        start(&b, nullptr, "10.0.7.10");
         ck_assert_uint_eq(best_mac(&b, "10.0.7.10"), A1);
         ck_assert_uint_eq(b.inline_loop->ifaces.v[0]->n_on_lan, 2);
         dataplane_fixture_stop(&b);
@@ -387,7 +387,7 @@ TEST(index_decides_beyond_the_limit)
                 lan_ip("addr add 10.0.%u.3/24 dev a1 metric 100", i);
         }
         dataplane_fixture_start_inline(&b);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "10.0.61.10", "10.0.62.10");
+        DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "10.0.61.10", "10.0.62.10");
         ck_assert_uint_eq(best_mac(&b, "10.0.61.10"), A1);
         ck_assert_uint_eq(best_mac(&b, "10.0.62.10"), A0);
         dataplane_fixture_stop(&b);

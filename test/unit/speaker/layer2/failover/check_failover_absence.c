@@ -100,11 +100,11 @@ TEST(pod_is_read_only_by_the_first_standbys_and_the_proxy, .rows = 7)
                 { THIRD, false, false, false, 2 },
                 { FIRST, false, true, false, 0 },
                 { FIRST, false, false, true, 0 },
-                { NULL, false, false, false, 0 },
+                { nullptr, false, false, false, 0 },
         };
 
         if (!rows[_i].list)
-                t.conf.read_pod = NULL;
+                t.conf.read_pod = nullptr;
         start_as_standby(rows[_i].list ? rows[_i].list : FIRST);
         if (rows[_i].peer_proxies)
                 say(2, OWNERSHIP_PROXY, 3, 0);

@@ -117,7 +117,7 @@ TEST(silent_gateway_is_awaited_only_while_it_is_in_the_routing_table, .rows = 2)
         power_off(0);
         EXPECT_NEAR(run_until(FAILOVER_ACTIVE, M_MS), T_MS, 5);
         EXPECT_EQ(vip()->tenure.provisional, !_i);
-        EXPECT_EQ(ask_for_vip(LAN, true, NEIGHBOR) != NULL, _i);
+        EXPECT_EQ(ask_for_vip(LAN, true, NEIGHBOR) != nullptr, _i);
 }
 
 TEST(silent_gateway_is_awaited_again_when_its_route_returns)

@@ -46,7 +46,7 @@ TEST(foreign_host_is_handled_by_policy, .rows = ARRAY_LEN(conflict_cases))
         ck_assert_uint_eq(failover_get_blocked(w.nodes[0].failover, &blocked, 1), is_blocked);
         ck_assert(!is_blocked || (blocked.foreign && !blocked.node && w.now_ms - blocked.since_ms > 5000));
         ck_assert(failover_status_changed(w.nodes[0].failover) || !is_blocked);
-        w.foreign_ip = NULL; /* the foreign host releases the address */
+        w.foreign_ip = nullptr; /* the foreign host releases the address */
         failover_fixture_run(&w, 10000);
         ck_assert(failover_status_changed(w.nodes[0].failover) == is_blocked);
         ck_assert_uint_eq(failover_get_blocked(w.nodes[0].failover, &blocked, 1), 0);

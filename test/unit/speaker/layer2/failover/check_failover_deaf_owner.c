@@ -6,7 +6,7 @@
 
 static bool runs_selftest(void)
 {
-        const char *name = NULL;
+        const char *name = nullptr;
 
         return failover_should_selftest(t.fo, 0, &name);
 }
@@ -74,7 +74,7 @@ TEST(nodes_with_unknown_interfaces_are_not_pinged)
 
         t.hosts[3].speaker = SPEAKER_LEGACY;
         start_on_isolated_ports(FIRST);
-        EXPECT_EQ(failover_update_peer(t.fo, "n4", FAILOVER_PEER_ALIVE, &address, NULL, t.now_ms), 0);
+        EXPECT_EQ(failover_update_peer(t.fo, "n4", FAILOVER_PEER_ALIVE, &address, nullptr, t.now_ms), 0);
         run(4 * FAILOVER_IDLE_PING_MS);
         EXPECT_EQ(t.seen.pings[2], 4 * PING_VIP);
         EXPECT_EQ(t.seen.pings[3] + t.seen.pings[4], 0);

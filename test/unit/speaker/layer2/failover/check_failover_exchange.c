@@ -250,11 +250,11 @@ TEST(unlisted_peer_is_kept_only_while_it_has_a_part_in_the_vip, .rows = 4)
         say(3, _i == 1 ? OWNERSHIP_CLAIMING : OWNERSHIP_STANDBY, 0, _i == 2 ? OWNERSHIP_YOURS : 0);
         if (_i == 3)
                 claim(3);
-        EXPECT_EQ(slot(3) != NULL, _i > 0);
+        EXPECT_EQ(slot(3) != nullptr, _i > 0);
         t.hosts[3].silent = false;
         run(500);
         failover_evaluate(t.fo, vip(), t.now_ms);
-        EXPECT_EQ(slot(3) != NULL, _i == 1 || _i == 2);
+        EXPECT_EQ(slot(3) != nullptr, _i == 1 || _i == 2);
 }
 
 TEST(lost_unlisted_peer_is_kept_for_an_hour_if_it_may_still_answer, .rows = 4)
@@ -267,7 +267,7 @@ TEST(lost_unlisted_peer_is_kept_for_an_hour_if_it_may_still_answer, .rows = 4)
         t.hosts[3].speaker = _i == 3 ? SPEAKER_LEGACY : SPEAKER_CURRENT;
         set_status(3, FAILOVER_PEER_ALIVE);
         run(1);
-        EXPECT_EQ(slot(3) != NULL, _i == 0);
+        EXPECT_EQ(slot(3) != nullptr, _i == 0);
 }
 
 TEST(peer_that_was_lost_is_told_of_the_owned_vips, .rows = 2)

@@ -45,7 +45,7 @@ TEST(real_host_blocks, .rows = 2)
         ck_assert_int_eq(w.nodes[0].announced + w.nodes[1].announced + w.nodes[2].announced, 0);
         ck_assert_int_eq(w.nodes[0].conflicts, 1);
         ck_assert_int_eq(w.nodes[0].proxy_warnings + w.nodes[1].conflicts + w.nodes[2].conflicts, 0);
-        w.foreign_ip = NULL;
+        w.foreign_ip = nullptr;
         failover_fixture_run(&w, 3000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
 }

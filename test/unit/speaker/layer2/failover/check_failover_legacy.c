@@ -221,7 +221,7 @@ TEST(foreign_host_is_reported_despite_legacy_speaker, .rows = 6)
         start_node(2, true);
         start_node(1, false);
         failover_fixture_run(&w, 4000);
-        w.foreign_ip = owning ? NULL : A;
+        w.foreign_ip = owning ? nullptr : A;
         if (!owning)
                 failover_fixture_kill(&w, 1);
         start_node(0, false);

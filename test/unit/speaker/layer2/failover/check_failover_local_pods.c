@@ -27,7 +27,7 @@ TEST(only_the_node_of_the_pods_is_spared, .rows = 2)
         EXPECT_EQ(t.seen.events[FAILOVER_EVENT_NOT_FORWARDING], !_i);
         EXPECT_EQ(tell(0).flags & OWNERSHIP_FAILED, _i ? 0 : OWNERSHIP_FAILED);
         EXPECT_EQ(count_unproven(), _i);
-        EXPECT_EQ(failover_get_unproven(t.fo, NULL, 0), 0);
+        EXPECT_EQ(failover_get_unproven(t.fo, nullptr, 0), 0);
 }
 
 TEST(lasting_failure_is_reported_once_and_checked_rarely)

@@ -14,7 +14,7 @@ static void start_without_memberlist(void)
 TEST(owner_announces_again_after_a_node_that_has_stopped, .rows = 2)
 {
         start_without_memberlist();
-        t.foreign_node = _i ? NULL : "n7";
+        t.foreign_node = _i ? nullptr : "n7";
         claim(FOREIGN);
         t.foreign_node = "n7";
         run(QUIET_MS + _i * FAILOVER_VERIFY_GAP_MS - 5);

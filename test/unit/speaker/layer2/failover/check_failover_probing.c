@@ -613,7 +613,7 @@ TEST(vip_that_was_this_nodes_is_no_move_and_no_first_use, .rows = 2)
         claim(FOREIGN);
         run(1000);
         if (_i)
-                vip()->last_owner = NULL; /* It has been forgotten. */
+                vip()->last_owner = nullptr; /* It has been forgotten. */
         ck_assert(blocked().foreign && !blocked().first_use);
         t.hosts[FOREIGN].claims = false;
         run_until(FAILOVER_ACTIVE, M_MS);
@@ -744,7 +744,7 @@ TEST(host_that_ignores_pings_is_judged_by_its_replies_to_probes, .rows = 2 * ARR
         const bool has_port = _i % 2;
 
         t.vips[0].tcp_port = has_port ? 80 : 0;
-        t.conf.find_node = has_port ? t.conf.find_node : NULL;
+        t.conf.find_node = has_port ? t.conf.find_node : nullptr;
         t.hosts[host].no_pings = t.hosts[host].no_forwarding = true;
         start_probing(BEST);
         forget();

@@ -381,11 +381,11 @@ TEST(vip_without_endpoints_is_probed_but_not_announced, .rows = 4)
         failover_fixture_init(&w, 1, A "=");
         w.partial = _i / 2;
         w.probe_only = true;
-        w.foreign_ip = _i % 2 ? A : NULL;
+        w.foreign_ip = _i % 2 ? A : nullptr;
         failover_fixture_start_all(&w, 500);
         ck_assert_int_eq(failover_get_blocked(w.nodes[0].failover, &blocked, 1), _i % 2);
         ck_assert(_i % 2 == 0 || blocked.first_use);
-        w.foreign_ip = NULL;
+        w.foreign_ip = nullptr;
         failover_fixture_run(&w, 5000);
         w.n_probes = 0;
         failover_fixture_run(&w, 5000);

@@ -23,7 +23,7 @@ static bool record(const struct failover_fixture_packet *p)
                 return true;
         assert(n_tape < ARRAY_LEN(tape) && p->n <= sizeof(tape_bytes[0]));
         tape[n_tape] = *p;
-        tape[n_tape].bytes = p->n > 0 ? memcpy(tape_bytes[n_tape], p->bytes, p->n) : NULL;
+        tape[n_tape].bytes = p->n > 0 ? memcpy(tape_bytes[n_tape], p->bytes, p->n) : nullptr;
         n_tape++;
         return true;
 }
@@ -33,7 +33,7 @@ enum replay { IN_ORDER, REVERSED, TO_NEXT_NODE, ON_THE_LAN, N_REPLAYS };
 /* Queues the recorded packets, spread over @ms. */
 static void replay(enum replay how, uint64_t ms)
 {
-        w.tap = NULL;
+        w.tap = nullptr;
         ck_assert_uint_gt(n_tape, 0);
         for (size_t i = 0; i < n_tape; i++) {
                 struct failover_fixture_packet p = tape[how == REVERSED ? n_tape - 1 - i : i];
@@ -60,7 +60,7 @@ TEST(replayed_handover_moves_nothing, .rows = 2 * N_REPLAYS)
         failover_fixture_run(&w, 100);
         failover_fixture_set_all(&w, A "=n0,n1,n2");
         failover_fixture_run(&w, 100);
-        w.tap = NULL;
+        w.tap = nullptr;
         for (size_t i = 0; _i >= N_REPLAYS && i < 3; i++) {
                 failover_fixture_crash(&w, i);
                 failover_fixture_start(&w, i);
@@ -102,7 +102,7 @@ TEST(held_back_offer_moves_nothing, .rows = 2)
         w.tap = hold_back_n0;
         failover_fixture_set_candidates(&w, 0, A "=n1,n2");
         failover_fixture_run(&w, 100);
-        w.tap = NULL;
+        w.tap = nullptr;
         failover_fixture_set_candidates(&w, 0, A "=n0,n1,n2");
         failover_fixture_run(&w, _i ? 10000 : 300);
         replay(IN_ORDER, 10);
@@ -163,7 +163,7 @@ TEST(false_syn_acks_fail_no_owner, .rows = 3)
         start_recording();
         w.dead_pods_percent = 60;
         failover_fixture_run(&w, 10000);
-        w.tap = NULL;
+        w.tap = nullptr;
         w.dead_pods_percent = 100;
         if (_i == 0)
                 replay(IN_ORDER, NOT_FORWARDING_MS);
@@ -224,7 +224,7 @@ static void tour(void (*run)(uint64_t ms))
         for (size_t i = 0; i < 3; i++)
                 failover_fixture_start(&w, i);
         run(1500);
-        w.foreign_ip = NULL;
+        w.foreign_ip = nullptr;
         run(3000);
         failover_fixture_crash(&w, 0);
         run(1000);

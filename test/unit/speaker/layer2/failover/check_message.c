@@ -189,7 +189,7 @@ TEST(high_flags_count_only_if_all_have_arrived, .rows = 2)
 TEST(no_byte_after_a_truncated_message_is_read)
 {
         const size_t page = (size_t)sysconf(_SC_PAGESIZE);
-        uint8_t *pages = mmap(NULL, 2 * page, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+        uint8_t *pages = mmap(nullptr, 2 * page, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
         struct ownership_message m;
 
         ck_assert(pages != MAP_FAILED);

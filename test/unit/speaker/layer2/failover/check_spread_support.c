@@ -27,7 +27,7 @@ static const char *next_peer(void *ctx, enum node_meta_spread *ret)
         const char **at = ctx;
 
         if (**at == '\0')
-                return NULL;
+                return nullptr;
         /* A peer that only waits must not make this speaker wait, or two could keep each other waiting. */
         *ret = isupper((unsigned char)**at) ? NODE_META_SPREAD_WAITING : NODE_META_SPREAD_OFF;
         name[0] = (char)tolower((unsigned char)*(*at)++);

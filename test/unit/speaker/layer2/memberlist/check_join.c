@@ -22,7 +22,7 @@ static bool in_set(void *ctx, const struct swim_addr *a)
 {
         const char *members = ctx; /* the last octet of each member's address */
 
-        return strchr(members, a->ip.b[3]) != NULL;
+        return strchr(members, a->ip.b[3]) != nullptr;
 }
 
 static void set_peers(struct join_list *j, const char *peers, uint64_t now)

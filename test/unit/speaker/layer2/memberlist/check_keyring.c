@@ -12,7 +12,7 @@ static const uint8_t nonce[PACKET_NONCE_LEN] = { 0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 1
 
 static struct packet_conf conf_of(const struct keyring *keys, const char *label, bool compress)
 {
-        return (struct packet_conf){ label, keys, true, true, compress, 0, NULL };
+        return (struct packet_conf){ label, keys, true, true, compress, 0, nullptr };
 }
 
 TEST(derives_both_key_variants)
@@ -59,10 +59,10 @@ TEST(encrypts_like_metallb)
         static const uint8_t a0[PACKET_NONCE_LEN] = { 0xa0, 0xa1, 0xa2, 0xa3, 0xa4, 0xa5, 0xa6, 0xa7, 0xa8,
                 0xa9, 0xaa, 0xab };
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        CLEANUP(freep) uint8_t *plain = NULL;
+        CLEANUP(freep) uint8_t *plain = nullptr;
         struct keyring keys = { .n = 0 };
         struct keyring_key key;
-        struct packet_conf c = conf_of(&keys, NULL, false);
+        struct packet_conf c = conf_of(&keys, nullptr, false);
         size_t n;
 
         ck_assert_int_eq(keyring_derive(&key, (const uint8_t *)"AAECAwQFBgcICQoLDA0ODw", 22), 0);

@@ -48,7 +48,7 @@ static const struct {
 TEST(short_inputs_match_go, .rows = ARRAY_LEN(short_rows))
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        CLEANUP(freep) uint8_t *plain = NULL, *lzw = NULL;
+        CLEANUP(freep) uint8_t *plain = nullptr, *lzw = nullptr;
         size_t n, n_lzw;
 
         plain = hex_bytes(short_rows[_i].plain, &n);

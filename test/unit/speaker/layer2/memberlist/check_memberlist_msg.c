@@ -134,7 +134,7 @@ static const struct {
 
 static bool same(struct memberlist_bytes a, struct memberlist_bytes b)
 {
-        return a.n == b.n && (a.p == NULL) == (b.p == NULL) && (a.n == 0 || memcmp(a.p, b.p, a.n) == 0);
+        return a.n == b.n && (a.p == nullptr) == (b.p == nullptr) && (a.n == 0 || memcmp(a.p, b.p, a.n) == 0);
 }
 
 static void expect_msg(const char *name, const struct memberlist_msg *got, const struct memberlist_msg *want)
@@ -162,7 +162,7 @@ TEST(encodes_like_go, .rows = ARRAY_LEN(vectors))
 
 TEST(decodes_go_vectors, .rows = ARRAY_LEN(vectors))
 {
-        CLEANUP(freep) uint8_t *bytes = NULL;
+        CLEANUP(freep) uint8_t *bytes = nullptr;
         struct memberlist_msg m;
         size_t n;
 
@@ -174,7 +174,7 @@ TEST(decodes_go_vectors, .rows = ARRAY_LEN(vectors))
 /* A message truncated at any point is malformed in a datagram and incomplete on a stream. */
 TEST(truncated_message_is_rejected, .rows = ARRAY_LEN(vectors))
 {
-        CLEANUP(freep) uint8_t *bytes = NULL;
+        CLEANUP(freep) uint8_t *bytes = nullptr;
         struct memberlist_msg m = { .type = 99 };
         size_t n, used = 0;
 
@@ -294,7 +294,7 @@ static const struct {
 
 TEST(accepts_same_encodings_as_go, .rows = ARRAY_LEN(unusual_cases))
 {
-        CLEANUP(freep) uint8_t *bytes = NULL;
+        CLEANUP(freep) uint8_t *bytes = nullptr;
         struct memberlist_msg m = { .type = 99 };
         size_t n;
         int r;
@@ -356,7 +356,7 @@ static void expect_entry(const struct memberlist_entry *got, const struct member
 
 TEST(push_pull_round_trips)
 {
-        CLEANUP(freep) uint8_t *bytes = NULL;
+        CLEANUP(freep) uint8_t *bytes = nullptr;
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct memberlist_push_pull head;
         struct memberlist_reader r;
@@ -410,7 +410,7 @@ static const struct {
 
 TEST(push_pull_header_enforces_limits, .rows = ARRAY_LEN(head_cases))
 {
-        CLEANUP(freep) uint8_t *bytes = NULL;
+        CLEANUP(freep) uint8_t *bytes = nullptr;
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct memberlist_push_pull head = { .n_entries = 99 };
         struct memberlist_reader r = { 0 };
@@ -450,7 +450,7 @@ TEST(invalid_state_or_version_is_marked)
         };
 
         for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-                CLEANUP(freep) uint8_t *bytes = NULL;
+                CLEANUP(freep) uint8_t *bytes = nullptr;
                 struct memberlist_reader r = { 0 };
                 struct memberlist_entry e;
 
@@ -463,7 +463,7 @@ TEST(invalid_state_or_version_is_marked)
 
 TEST(truncated_entry_returns_eagain)
 {
-        CLEANUP(freep) uint8_t *bytes = NULL;
+        CLEANUP(freep) uint8_t *bytes = nullptr;
         struct memberlist_entry e;
         size_t n;
 
@@ -493,7 +493,7 @@ TEST(user_header_enforces_limits)
         };
 
         for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-                CLEANUP(freep) uint8_t *bytes = NULL;
+                CLEANUP(freep) uint8_t *bytes = nullptr;
                 struct memberlist_reader r = { 0 };
                 size_t len = 0;
 
@@ -507,7 +507,7 @@ TEST(user_header_enforces_limits)
 TEST(compress_message_round_trips)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        CLEANUP(freep) uint8_t *bytes = NULL;
+        CLEANUP(freep) uint8_t *bytes = nullptr;
         struct memberlist_bytes lzw = { (const uint8_t *)"\x00\xd1\x94", 3 }, back = { 0 };
         size_t n;
 

@@ -93,7 +93,7 @@ static const struct keyring k32 = { { { .bytes = { GOSSIP_KEY_BYTES }, .n = 32 }
 
 static struct packet_conf conf_of(const struct keyring *keys, const char *label, bool compress)
 {
-        return (struct packet_conf){ label, keys, true, true, compress, 0, NULL };
+        return (struct packet_conf){ label, keys, true, true, compress, 0, nullptr };
 }
 
 /* ---- Datagrams ---- */
@@ -128,7 +128,7 @@ static const struct {
 static void expect_decodes(const char *name, const struct packet_conf *c, const char *hex, const char *want)
 {
         CLEANUP(buf_fini) struct buf scratch = BUF_INIT;
-        CLEANUP(freep) uint8_t *bytes = NULL;
+        CLEANUP(freep) uint8_t *bytes = nullptr;
         struct memberlist_bytes plain;
         enum packet_drop_reason why;
         size_t n;
@@ -143,7 +143,7 @@ TEST(encryption_matches_go, .rows = ARRAY_LEN(encrypted_rows))
 {
         struct packet_conf c = conf_of(encrypted_rows[_i].keys, encrypted_rows[_i].label, false);
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        CLEANUP(freep) uint8_t *plain = NULL;
+        CLEANUP(freep) uint8_t *plain = nullptr;
         size_t n;
 
         expect_decodes(encrypted_rows[_i].name, &c, encrypted_rows[_i].hex, A1);
@@ -160,8 +160,8 @@ TEST(modified_ciphertext_is_rejected, .rows = ARRAY_LEN(encrypted_rows))
 {
         struct packet_conf c = conf_of(encrypted_rows[_i].keys, encrypted_rows[_i].label, false);
         CLEANUP(buf_fini) struct buf scratch = BUF_INIT;
-        CLEANUP(freep) uint8_t *bytes = NULL;
-        struct memberlist_bytes plain = { NULL, 99 };
+        CLEANUP(freep) uint8_t *bytes = nullptr;
+        struct memberlist_bytes plain = { nullptr, 99 };
         enum packet_drop_reason why;
         size_t n, version;
 
@@ -197,20 +197,20 @@ TEST(layer_combinations_match_go)
                 bool compress, crc;
                 const char *plain, *hex;
         } rows[] = {
-                { "nothing around", NULL, NULL, false, false, A1, A1 },
-                { "a label", NULL, "lab1", false, false, A1, L1 },
-                { "a CRC", NULL, "", false, true, A1, R1 },
-                { "compression that does not help", NULL, "", true, false, "0b81a55365714e6f07",
+                { "nothing around", nullptr, nullptr, false, false, A1, A1 },
+                { "a label", nullptr, "lab1", false, false, A1, L1 },
+                { "a CRC", nullptr, "", false, true, A1, R1 },
+                { "compression that does not help", nullptr, "", true, false, "0b81a55365714e6f07",
                         "0b81a55365714e6f07" },
                 { "encrypted", &k32, "", true, true, GOSSIP3, GOSSIP3_SEALED },
                 { "encrypted, label", &k32, "lab1", true, true, GOSSIP3, GOSSIP3_LABEL },
-                { "compressed", NULL, "", true, true, GOSSIP3, GOSSIP3_CRC },
+                { "compressed", nullptr, "", true, true, GOSSIP3, GOSSIP3_CRC },
         };
 
         for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
                 struct packet_conf c = conf_of(rows[i].keys, rows[i].label, rows[i].compress);
                 CLEANUP(buf_fini) struct buf out = BUF_INIT;
-                CLEANUP(freep) uint8_t *plain = NULL;
+                CLEANUP(freep) uint8_t *plain = nullptr;
                 size_t n;
 
                 plain = hex_bytes(rows[i].plain, &n);
@@ -228,34 +228,34 @@ static const struct {
         enum packet_drop_reason want;
         const char *plain;
 } decode_rows[] = {
-        { "plain", NULL, "", false, A1, PACKET_OK, A1 },
-        { "our label", NULL, "lab1", false, L1, PACKET_OK, A1 },
-        { "missing label", NULL, "lab1", false, A1, PACKET_BAD_LABEL, NULL },
-        { "unexpected label", NULL, "", false, L1, PACKET_BAD_LABEL, NULL },
-        { "unexpected label, configured as NULL", NULL, NULL, false, L1, PACKET_BAD_LABEL, NULL },
-        { "another label", NULL, "lab2", false, L1, PACKET_BAD_LABEL, NULL },
-        { "a longer label", NULL, "lab11", false, L1, PACKET_BAD_LABEL, NULL },
-        { "a label of no bytes", NULL, "", false, "f4000b80", PACKET_BAD_LABEL, NULL },
-        { "a label that is cut", NULL, "lab1", false, "f4046c6162", PACKET_BAD_LABEL, NULL },
-        { "only its type", NULL, "lab1", false, "f4", PACKET_BAD_LABEL, NULL },
-        { "nothing behind it", NULL, "lab1", false, "f4046c616231", PACKET_MALFORMED, NULL },
-        { "nothing", NULL, "", false, "", PACKET_MALFORMED, NULL },
-        { "CRC", NULL, "", false, R1, PACKET_OK, A1 },
-        { "wrong CRC", NULL, "", false, "0ca54228100486", PACKET_BAD_CRC, NULL },
-        { "a CRC of nothing", NULL, "", false, "0c00000000", PACKET_MALFORMED, NULL },
-        { "too short for a CRC", NULL, "", false, "0c000000", PACKET_OK, "0c000000" },
-        { "plain text with encryption required", &k32, "", false, A1, PACKET_UNDECRYPTABLE, NULL },
+        { "plain", nullptr, "", false, A1, PACKET_OK, A1 },
+        { "our label", nullptr, "lab1", false, L1, PACKET_OK, A1 },
+        { "missing label", nullptr, "lab1", false, A1, PACKET_BAD_LABEL, nullptr },
+        { "unexpected label", nullptr, "", false, L1, PACKET_BAD_LABEL, nullptr },
+        { "unexpected label, configured as NULL", nullptr, nullptr, false, L1, PACKET_BAD_LABEL, nullptr },
+        { "another label", nullptr, "lab2", false, L1, PACKET_BAD_LABEL, nullptr },
+        { "a longer label", nullptr, "lab11", false, L1, PACKET_BAD_LABEL, nullptr },
+        { "a label of no bytes", nullptr, "", false, "f4000b80", PACKET_BAD_LABEL, nullptr },
+        { "a label that is cut", nullptr, "lab1", false, "f4046c6162", PACKET_BAD_LABEL, nullptr },
+        { "only its type", nullptr, "lab1", false, "f4", PACKET_BAD_LABEL, nullptr },
+        { "nothing behind it", nullptr, "lab1", false, "f4046c616231", PACKET_MALFORMED, nullptr },
+        { "nothing", nullptr, "", false, "", PACKET_MALFORMED, nullptr },
+        { "CRC", nullptr, "", false, R1, PACKET_OK, A1 },
+        { "wrong CRC", nullptr, "", false, "0ca54228100486", PACKET_BAD_CRC, nullptr },
+        { "a CRC of nothing", nullptr, "", false, "0c00000000", PACKET_MALFORMED, nullptr },
+        { "too short for a CRC", nullptr, "", false, "0c000000", PACKET_OK, "0c000000" },
+        { "plain text with encryption required", &k32, "", false, A1, PACKET_UNDECRYPTABLE, nullptr },
         { "plain text with encryption optional", &k32, "", true, A1, PACKET_OK, A1 },
-        { "encrypted with encryption optional", &k32, "", true, GOSSIP3_SEALED, PACKET_OK, NULL },
-        { "another key", &k16, "", false, GOSSIP3_SEALED, PACKET_UNDECRYPTABLE, NULL },
+        { "encrypted with encryption optional", &k32, "", true, GOSSIP3_SEALED, PACKET_OK, nullptr },
+        { "another key", &k16, "", false, GOSSIP3_SEALED, PACKET_UNDECRYPTABLE, nullptr },
         { "shorter than an envelope", &k32, "", false,
-                "01000102030405060708090a0b000102030405060708090a0b0c0d0e", PACKET_UNDECRYPTABLE, NULL },
+                "01000102030405060708090a0b000102030405060708090a0b0c0d0e", PACKET_UNDECRYPTABLE, nullptr },
         { "an envelope of no bytes", &k32, "", false,
-                "01000102030405060708090a0b000102030405060708090a0b0c0d0e0f", PACKET_UNDECRYPTABLE, NULL },
+                "01000102030405060708090a0b000102030405060708090a0b0c0d0e0f", PACKET_UNDECRYPTABLE, nullptr },
         { "version 2", &k32, "", false,
                 "02000102030405060708090a0b29631f3dbd7ca008a2dc71bfda86bf67877a6de648d51be52178f6d1cc446c20",
-                PACKET_UNDECRYPTABLE, NULL },
-        { "encrypted without a key reads as another message", NULL, "", false, GOSSIP3_SEALED, PACKET_OK,
+                PACKET_UNDECRYPTABLE, nullptr },
+        { "encrypted without a key reads as another message", nullptr, "", false, GOSSIP3_SEALED, PACKET_OK,
                 GOSSIP3_SEALED },
 };
 
@@ -263,8 +263,8 @@ TEST(decode_reports_drop_reason, .rows = ARRAY_LEN(decode_rows))
 {
         struct packet_conf c = conf_of(decode_rows[_i].keys, decode_rows[_i].label, false);
         CLEANUP(buf_fini) struct buf scratch = BUF_INIT;
-        CLEANUP(freep) uint8_t *bytes = NULL;
-        struct memberlist_bytes plain = { NULL, 99 };
+        CLEANUP(freep) uint8_t *bytes = nullptr;
+        struct memberlist_bytes plain = { nullptr, 99 };
         enum packet_drop_reason why = PACKET_N_DROPS;
         size_t n;
         int r;
@@ -300,7 +300,7 @@ TEST(version_0_padding_is_validated)
 
         for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
                 CLEANUP(buf_fini) struct buf out = BUF_INIT, back = BUF_INIT;
-                CLEANUP(freep) uint8_t *plain = NULL;
+                CLEANUP(freep) uint8_t *plain = nullptr;
                 size_t n;
 
                 plain = hex_bytes(rows[i].plain, &n);
@@ -349,7 +349,7 @@ TEST(kept_contexts_give_the_same_bytes_as_new_ones)
 TEST(short_datagrams_are_not_compressed, .rows = 2)
 {
         static const uint8_t plain[128] = { MEMBERLIST_MSG_USER };
-        const struct packet_conf c = conf_of(NULL, NULL, true);
+        const struct packet_conf c = conf_of(nullptr, nullptr, true);
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
 
         ck_assert_int_eq(packet_encode(&out, &c, plain, 127 + (size_t)_i, false, nonce), 0);
@@ -423,7 +423,7 @@ static const struct {
 TEST(unpacks_compound_and_compressed_messages, .rows = ARRAY_LEN(each_rows))
 {
         CLEANUP(buf_fini) struct buf seen = BUF_INIT;
-        CLEANUP(freep) uint8_t *bytes = NULL;
+        CLEANUP(freep) uint8_t *bytes = nullptr;
         unsigned bad = 0;
         size_t n;
 
@@ -489,8 +489,8 @@ static const struct {
         bool compress, outbound; /* outbound: the sender opened the connection */
         const char *plain, *hex;
 } streams[] = {
-        { "push/pull", NULL, "", false, true, PP, PP },
-        { "push/pull, compressed", NULL, "", true, true, PP, PP_COMPRESSED },
+        { "push/pull", nullptr, "", false, true, PP, PP },
+        { "push/pull, compressed", nullptr, "", true, true, PP, PP_COMPRESSED },
         { "push/pull, encrypted", &k32, "", true, true, PP, PP_ENCRYPTED },
         { "ping", &k32, "lab1", true, true,
                 "0085a44e6f6465a66e6f64652d62a55365714e6f09aa536f7572636541646472a40a000001aa536f757263654e6f6465a66e"
@@ -499,13 +499,13 @@ static const struct {
         { "ack", &k32, "", false, false, "0282a75061796c6f6164c0a55365714e6f01", STREAM_ACK },
         { "ack, label", &k32, "lab1", false, false, "0282a75061796c6f6164c0a55365714e6f01",
                 STREAM_ACK_LABEL },
-        { "ack, plain, label", NULL, "lab1", false, false, "0282a75061796c6f6164c0a55365714e6f01",
+        { "ack, plain, label", nullptr, "lab1", false, false, "0282a75061796c6f6164c0a55365714e6f01",
                 "0282a75061796c6f6164c0a55365714e6f01" },
-        { "error", NULL, "", false, false, "0d81a54572726f72a4626f6f6d", "0d81a54572726f72a4626f6f6d" },
-        { "push/pull with user state", NULL, "lab1", false, true,
+        { "error", nullptr, "", false, false, "0d81a54572726f72a4626f6f6d", "0d81a54572726f72a4626f6f6d" },
+        { "push/pull with user state", nullptr, "lab1", false, true,
                 "0683a44a6f696ec3a54e6f64657300ac5573657253746174654c656e0455534552",
                 "f4046c6162310683a44a6f696ec3a54e6f64657300ac5573657253746174654c656e0455534552" },
-        { "user message", NULL, "", false, true, "0881aa557365724d73674c656e0568656c6c6f",
+        { "user message", nullptr, "", false, true, "0881aa557365724d73674c656e0568656c6c6f",
                 "0881aa557365724d73674c656e0568656c6c6f" },
 };
 
@@ -513,7 +513,7 @@ TEST(stream_encoding_matches_go, .rows = ARRAY_LEN(streams))
 {
         struct packet_conf c = conf_of(streams[_i].keys, streams[_i].label, streams[_i].compress);
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        CLEANUP(freep) uint8_t *plain = NULL;
+        CLEANUP(freep) uint8_t *plain = nullptr;
         size_t n;
 
         plain = hex_bytes(streams[_i].plain, &n);
@@ -528,8 +528,8 @@ TEST(stream_decodes_only_when_complete, .rows = ARRAY_LEN(streams))
         struct packet_conf c = conf_of(streams[_i].keys, streams[_i].label, streams[_i].compress);
         struct packet_stream s = { .outbound = !streams[_i].outbound };
         CLEANUP(buf_fini) struct buf scratch = BUF_INIT;
-        CLEANUP(freep) uint8_t *bytes = NULL, *more = NULL;
-        struct memberlist_bytes plain = { NULL, 99 };
+        CLEANUP(freep) uint8_t *bytes = nullptr, *more = nullptr;
+        struct memberlist_bytes plain = { nullptr, 99 };
         const char *error;
         size_t n;
 
@@ -566,33 +566,35 @@ static const struct {
 } stream_rows[] = {
         { "plain text with encryption required", &k32, "", false, false, PP, -EBADMSG,
                 "Encryption is configured but remote state is not encrypted" },
-        { "plain text with encryption optional", &k32, "", false, true, PP, 0, NULL },
-        { "encrypted without a key", NULL, "", false, false, PP_ENCRYPTED, -EBADMSG,
+        { "plain text with encryption optional", &k32, "", false, true, PP, 0, nullptr },
+        { "encrypted without a key", nullptr, "", false, false, PP_ENCRYPTED, -EBADMSG,
                 "Remote state is encrypted and encryption is not configured" },
         { "another key", &k16, "", false, false, PP_ENCRYPTED, -EBADMSG,
                 "No installed keys could decrypt the message" },
-        { "maximum length", &k32, "", false, false, "0a01400000", -EAGAIN, NULL },
+        { "maximum length", &k32, "", false, false, "0a01400000", -EAGAIN, nullptr },
         { "longer", &k32, "", false, false, "0a01400001", -EBADMSG,
                 "Remote node state is larger than limit (20971520)" },
         { "shorter than an envelope", &k32, "", false, false, "0a0000000101", -EBADMSG,
                 "No installed keys could decrypt the message" },
         { "no bytes at all", &k32, "", false, false, "0a00000000", -EBADMSG,
                 "No installed keys could decrypt the message" },
-        { "another label", &k32, "lab2", false, false, TCP_PING, -EBADMSG, NULL },
-        { "no label", NULL, "lab1", false, false, PP, -EBADMSG, NULL },
-        { "unexpected label", NULL, "", false, false, "f404", -EBADMSG, NULL },
-        { "an empty label", NULL, "", false, false, "f400", -EBADMSG, NULL },
-        { "a label in an answer", NULL, "lab1", true, false, "f4046c61623102", -EBADMSG, NULL },
-        { "type 7", NULL, "", false, false, "0700", -EBADMSG, NULL },
-        { "type 4", NULL, "", false, false, A1, -EBADMSG, NULL },
-        { "type 14", NULL, "", false, false, "0e", -EBADMSG, NULL },
-        { "rubbish", NULL, "", false, false, "06c1", -EBADMSG, NULL },
-        { "too many entries", NULL, "", false, false, "0681a54e6f646573ce00100001", -EBADMSG, NULL },
-        { "an invalid entry", NULL, "", false, false, "0681a54e6f6465730105", -EBADMSG, NULL },
-        { "compressed nothing", NULL, "", false, false, "0982a4416c676f00a3427566a3000302", -EBADMSG, NULL },
-        { "compressed rubbish", NULL, "", false, false, "0982a4416c676f00a3427566a2ffff", -EBADMSG, NULL },
-        { "compressed with another algorithm", NULL, "", false, false, "0982a4416c676f01a3427566a3000302",
-                -EBADMSG, NULL },
+        { "another label", &k32, "lab2", false, false, TCP_PING, -EBADMSG, nullptr },
+        { "no label", nullptr, "lab1", false, false, PP, -EBADMSG, nullptr },
+        { "unexpected label", nullptr, "", false, false, "f404", -EBADMSG, nullptr },
+        { "an empty label", nullptr, "", false, false, "f400", -EBADMSG, nullptr },
+        { "a label in an answer", nullptr, "lab1", true, false, "f4046c61623102", -EBADMSG, nullptr },
+        { "type 7", nullptr, "", false, false, "0700", -EBADMSG, nullptr },
+        { "type 4", nullptr, "", false, false, A1, -EBADMSG, nullptr },
+        { "type 14", nullptr, "", false, false, "0e", -EBADMSG, nullptr },
+        { "rubbish", nullptr, "", false, false, "06c1", -EBADMSG, nullptr },
+        { "too many entries", nullptr, "", false, false, "0681a54e6f646573ce00100001", -EBADMSG, nullptr },
+        { "an invalid entry", nullptr, "", false, false, "0681a54e6f6465730105", -EBADMSG, nullptr },
+        { "compressed nothing", nullptr, "", false, false, "0982a4416c676f00a3427566a3000302", -EBADMSG,
+                nullptr },
+        { "compressed rubbish", nullptr, "", false, false, "0982a4416c676f00a3427566a2ffff", -EBADMSG,
+                nullptr },
+        { "compressed with another algorithm", nullptr, "", false, false, "0982a4416c676f01a3427566a3000302",
+                -EBADMSG, nullptr },
 };
 
 TEST(invalid_stream_is_rejected, .rows = ARRAY_LEN(stream_rows))
@@ -600,7 +602,7 @@ TEST(invalid_stream_is_rejected, .rows = ARRAY_LEN(stream_rows))
         struct packet_conf c = conf_of(stream_rows[_i].keys, stream_rows[_i].label, false);
         struct packet_stream s = { .outbound = stream_rows[_i].outbound };
         CLEANUP(buf_fini) struct buf scratch = BUF_INIT;
-        CLEANUP(freep) uint8_t *bytes = NULL;
+        CLEANUP(freep) uint8_t *bytes = nullptr;
         struct memberlist_bytes plain;
         const char *error = "";
         size_t n;
@@ -619,7 +621,7 @@ TEST(invalid_stream_is_rejected, .rows = ARRAY_LEN(stream_rows))
 /* A long push/pull that arrives in small pieces is not parsed from the start each time. */
 TEST(stream_parsing_is_incremental)
 {
-        struct packet_conf c = conf_of(NULL, "", false);
+        struct packet_conf c = conf_of(nullptr, "", false);
         struct packet_stream s = { 0 };
         CLEANUP(buf_fini) struct buf all = BUF_INIT, scratch = BUF_INIT;
         struct memberlist_entry e = { .name = { (const uint8_t *)"n", 1 },
@@ -645,7 +647,7 @@ TEST(stream_parsing_is_incremental)
 
 TEST(stream_decompression_is_limited)
 {
-        struct packet_conf c = conf_of(NULL, "", false);
+        struct packet_conf c = conf_of(nullptr, "", false);
         struct packet_stream s = { 0 };
         CLEANUP(freep) uint8_t *zeros = calloc(1, MEMBERLIST_PUSH_PULL_MAX + 1);
         CLEANUP(buf_fini) struct buf bomb = BUF_INIT, scratch = BUF_INIT;
@@ -668,7 +670,7 @@ TEST(random_message_round_trips, .rows = 60)
 {
         struct rng rng = { (uint64_t)_i };
         size_t n = 1 + rng_below(&rng, 5000);
-        struct packet_conf c = conf_of(_i % 2 ? &k16 : NULL, _i % 3 ? "" : "label", _i % 4 > 1);
+        struct packet_conf c = conf_of(_i % 2 ? &k16 : nullptr, _i % 3 ? "" : "label", _i % 4 > 1);
         struct packet_stream s = { .outbound = _i % 5 == 0 };
         CLEANUP(buf_fini) struct buf out = BUF_INIT, stream = BUF_INIT, scratch = BUF_INIT;
         CLEANUP(freep) uint8_t *plain = malloc(n);

@@ -39,10 +39,10 @@ static const struct {
         const char *label;
         bool compress;
 } transport_configs[] = {
-        { "plain", 0, NULL, false },
+        { "plain", 0, nullptr, false },
         { "compressed", 0, "", true },
-        { "encrypted", 'k', NULL, true },
-        { "encrypted, not compressed", 'k', NULL, false },
+        { "encrypted", 'k', nullptr, true },
+        { "encrypted, not compressed", 'k', nullptr, false },
         { "label", 0, "lab1", true },
         { "label, encrypted", 'k', "lab1", true },
 };
@@ -69,7 +69,7 @@ TEST(members_join_leave_and_fail, .rows = ARRAY_LEN(transport_configs))
                 !memberlist_initial_join_done(r.m[0].g));
         ck_assert_uint_eq(r.m[0].n_events[SWIM_JOIN], 2);
 
-        memberlist_leave(r.m[2].g, 5000, NULL, NULL);
+        memberlist_leave(r.m[2].g, 5000, nullptr, nullptr);
         loopback_members_until_status(&r, 0, 2, SWIM_LEFT);
         loopback_members_until_status(&r, 1, 2, SWIM_LEFT);
         loopback_members_close(&r, 1); /* close without leaving */
@@ -232,9 +232,9 @@ TEST(user_message_is_delivered_and_counted, .rows = ARRAY_LEN(transport_configs)
         loopback_members_run(&r, 50);
         ck_assert_uint_eq(n_user_messages, 0);
         memberlist_start(r.m[0].g);
-        memberlist_leave(r.m[0].g, 1000, NULL, NULL);
+        memberlist_leave(r.m[0].g, 1000, nullptr, nullptr);
         memberlist_send_user(r.m[0].g, &r.m[1].at, user_message, sizeof(user_message));
-        loopback_members_until(&r, user_message_returned, NULL, "the user message to return");
+        loopback_members_until(&r, user_message_returned, nullptr, "the user message to return");
         ck_assert_uint_eq(
                 r.m[0].g->udp_out.len, packet_overhead(&r.m[0].g->packet_conf) + 1 + sizeof(user_message));
         loopback_members_run(&r, 1100); /* The SWIM counters reach the registry. */
@@ -317,11 +317,11 @@ TEST(wrong_key_or_label_cannot_join, .rows = 5)
                 const char *label_a, *label_b;
                 bool warns; /* a warning is expected */
         } rows[] = {
-                { 'a', 'b', NULL, NULL, true },
-                { 'a', 0, NULL, NULL, true },
-                { 0, 'b', NULL, NULL, true },
+                { 'a', 'b', nullptr, nullptr, true },
+                { 'a', 0, nullptr, nullptr, true },
+                { 0, 'b', nullptr, nullptr, true },
                 { 0, 0, "one", "two", false },
-                { 0, 0, "one", NULL, false },
+                { 0, 0, "one", nullptr, false },
         };
         struct loopback_members r;
         unsigned one = 0;
@@ -763,7 +763,7 @@ TEST(member_table_is_limited)
 TEST(rejects_invalid_arguments)
 {
         struct loopback_members r;
-        struct memberlist *g = NULL;
+        struct memberlist *g = nullptr;
         struct err e = { 0 };
         char label[300];
         struct memberlist_conf c = { .name = "", .bind = loopback_members_addr(0).ip, .tuning = tuning_lan };
@@ -778,7 +778,7 @@ TEST(rejects_invalid_arguments)
         label[256] = '\0';
         c.label = label;
         ck_assert_int_eq(memberlist_new(&g, &r.loop, &c, &e), -EINVAL);
-        c.label = NULL;
+        c.label = nullptr;
         ck_assert_ptr_null(g);
         loopback_members_open(&r, 0);
         ck_assert_int_eq(loopback_members_try_open(&r, 0), -EADDRINUSE);
@@ -842,7 +842,7 @@ TEST(binds_to_unassigned_address)
         struct loopback_members r;
         char warning[256] = "";
         struct memberlist_conf c = { .name = "n", .bind = { IP_V4, { 192, 0, 2, 1 } }, .tuning = tuning_lan };
-        struct memberlist *g = NULL;
+        struct memberlist *g = nullptr;
         struct err e = { 0 };
 
         c.port = port_of_this_process();
@@ -853,7 +853,7 @@ TEST(binds_to_unassigned_address)
         (void)uv_run(&r.loop, UV_RUN_ONCE);
         ck_assert_str_eq(warning,
                 "the memberlist address 192.0.2.1 is not on this node, so other speakers cannot reach this one; check --ml-bindaddr");
-        memberlist_close(g, NULL, NULL);
+        memberlist_close(g, nullptr, nullptr);
         (void)uv_run(&r.loop, UV_RUN_DEFAULT);
         loopback_members_fini(&r);
 }
@@ -871,7 +871,7 @@ TEST(wildcard_bind_uses_advertise_address)
         at.port = c.port = port_of_this_process();
         loopback_members_init(&r);
         c.tuning = r.tuning;
-        ck_assert_int_eq(memberlist_new(&r.m[0].g, &r.loop, &c, NULL), 0);
+        ck_assert_int_eq(memberlist_new(&r.m[0].g, &r.loop, &c, nullptr), 0);
         loopback_members_open(&r, 1);
         ck_assert_int_eq(memberlist_set_peers(r.m[1].g, &at, 1), 0);
         loopback_members_until_status(&r, 1, 0, SWIM_ALIVE);

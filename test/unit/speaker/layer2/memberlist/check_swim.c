@@ -65,7 +65,7 @@ static const struct rule {
 
 static struct swim_fixture *cluster_of_five(int initial)
 {
-        struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        struct swim_fixture *b = swim_fixture_new(nullptr, 0);
 
         for (unsigned k = 2; k < 5; k++)
                 swim_fixture_alive(b, k, 1);
@@ -94,7 +94,7 @@ TEST(message_updates_member_state, .rows = ARRAY_LEN(rules))
         m.from = swim_fixture_bytes(t->from_itself ? "n1" : "n2");
         swim_fixture_deliver(b, 2, &m);
         now = swim_fixture_member(b, 1);
-        ck_assert_msg((now.name != NULL) == (t->status >= 0), "%s", t->name);
+        ck_assert_msg((now.name != nullptr) == (t->status >= 0), "%s", t->name);
         if (now.name) {
                 ck_assert_msg((int)now.status == t->status, "%s: is %d", t->name, (int)now.status);
                 ck_assert_msg(now.incarnation == t->want_incarnation, "%s: has %u", t->name, now.incarnation);
@@ -162,7 +162,7 @@ TEST(claims_about_self_are_refuted, .rows = ARRAY_LEN(self_rules))
 
 TEST(unrefuted_suspect_is_declared_dead)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(nullptr, 0);
         const struct swim_fixture_event *dead;
         uint64_t began;
 
@@ -192,7 +192,7 @@ TEST(unrefuted_suspect_is_declared_dead)
 
 TEST(refutation_ends_suspicion)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(nullptr, 0);
 
         swim_fixture_add_members(b, 3);
         swim_fixture_suspect(b, 1, 1, 2);
@@ -230,7 +230,7 @@ static const struct validity_case {
 TEST(invalid_alive_is_ignored, .rows = ARRAY_LEN(validity_cases))
 {
         const struct validity_case *t = &validity_cases[_i];
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(nullptr, 0);
         uint8_t bytes[600];
         struct memberlist_msg m = swim_fixture_alive_msg(1, 1);
 
@@ -245,7 +245,7 @@ TEST(invalid_alive_is_ignored, .rows = ARRAY_LEN(validity_cases))
 
 TEST(nul_in_name_is_rejected_and_port_defaults)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(nullptr, 0);
         struct memberlist_msg m = swim_fixture_alive_msg(1, 1);
 
         /* As a C string, this name would equal "a". */
@@ -316,7 +316,7 @@ TEST(claim_of_local_name_is_a_conflict)
 
 TEST(dead_members_are_reaped)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(nullptr, 0);
         struct memberlist_msg m = swim_fixture_alive_msg(1, 1);
         struct swim_addr other = swim_fixture_addr(77);
         struct swim_member now;
@@ -339,7 +339,7 @@ TEST(dead_members_are_reaped)
 
 TEST(peer_metadata_needs_newer_incarnation)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(nullptr, 0);
         struct memberlist_msg m = swim_fixture_alive_msg(1, 1);
 
         m.meta = swim_fixture_bytes("rack");
@@ -354,7 +354,7 @@ TEST(peer_metadata_needs_newer_incarnation)
         ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_UPDATE, "n1"), 1);
         ck_assert_int_eq(memcmp(swim_fixture_member(b, 1).meta, "other", 5), 0);
         m.incarnation = 3;
-        m.meta = (struct memberlist_bytes){ NULL, 0 };
+        m.meta = (struct memberlist_bytes){ nullptr, 0 };
         swim_fixture_deliver(b, 1, &m);
         ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_UPDATE, "n1"), 2);
         ck_assert_uint_eq(swim_fixture_member(b, 1).n_meta, 0);
@@ -362,7 +362,7 @@ TEST(peer_metadata_needs_newer_incarnation)
 
 TEST(local_metadata_change_raises_incarnation)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(nullptr, 0);
         uint8_t long_meta[513] = { 1 };
         const struct swim_fixture_msg *m;
 
@@ -376,7 +376,7 @@ TEST(local_metadata_change_raises_incarnation)
         ck_assert_ptr_nonnull(m);
         ck_assert_uint_eq(m->m.incarnation, 2);
         ck_assert_uint_eq(m->m.meta.n, 4);
-        ck_assert_int_eq(swim_set_meta(b->s, NULL, 0, b->now_ms), 0);
+        ck_assert_int_eq(swim_set_meta(b->s, nullptr, 0, b->now_ms), 0);
         ck_assert_int_eq(swim_set_meta(b->s, long_meta, 512, b->now_ms), 0);
         ck_assert_uint_eq(swim_fixture_member(b, 0).incarnation, 4);
 }
@@ -388,7 +388,7 @@ TEST(small_cluster_gets_metadata_directly)
         } cases[] = { { 3, 2 }, { 99, 98 }, { 100, 0 } };
 
         for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-                CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+                CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(nullptr, 0);
 
                 swim_fixture_add_members(b, cases[i].members);
                 swim_fixture_clear(b);
@@ -404,7 +404,7 @@ TEST(small_cluster_gets_metadata_directly)
 
 TEST(leave_is_broadcast_and_final)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(nullptr, 0);
         const struct swim_fixture_msg *m;
 
         swim_fixture_add_members(b, 2);
@@ -429,12 +429,12 @@ TEST(leave_is_broadcast_and_final)
                 &(struct memberlist_msg){
                         .type = MEMBERLIST_MSG_PING, .seq = 77, .node = swim_fixture_bytes("n0") });
         /* Pings are still answered until the process exits. */
-        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ACK, NULL, 1), 1);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ACK, nullptr, 1), 1);
 }
 
 TEST(leave_without_peers_completes_at_once)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(nullptr, 0);
 
         swim_leave(b->s, b->now_ms);
         ck_assert(swim_leave_done(b->s)); /* there is no member to notify */
@@ -505,7 +505,7 @@ TEST(merged_entry_updates_member_state, .rows = ARRAY_LEN(merge_rules))
 /* A restarted member learns from a push/pull what the cluster knows about it, and refutes that. */
 TEST(merge_refutes_stale_local_state)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(nullptr, 0);
         struct memberlist_entry e[] = { entry(0, 7, MEMBERLIST_STATE_LEFT),
                 entry(1, 1, MEMBERLIST_STATE_ALIVE) };
 
@@ -532,13 +532,13 @@ static const struct versions {
 TEST(merge_requires_compatible_versions, .rows = ARRAY_LEN(versions))
 {
         const struct versions *t = &versions[_i];
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(nullptr, 0);
         struct memberlist_entry e[] = { entry(1, 1, MEMBERLIST_STATE_ALIVE), entry(2, 1, t->state) };
 
         e[1].vsn = (struct memberlist_bytes){ t->vsn, 6 };
         ck_assert_msg(merge(b, e, 2) == t->want, "%s", t->name);
         /* either all entries are merged or none */
-        ck_assert_uint_eq(swim_fixture_member(b, 1).name != NULL, t->want == 0);
+        ck_assert_uint_eq(swim_fixture_member(b, 1).name != nullptr, t->want == 0);
         if (t->vsn[0] == 0)
                 ck_assert_ptr_null(swim_fixture_member(b, 2).name);
 }
@@ -546,7 +546,7 @@ TEST(merge_requires_compatible_versions, .rows = ARRAY_LEN(versions))
 TEST(local_state_lists_all_members)
 {
         CLEANUP(swim_fixture_freep)
-        struct swim_fixture *a = cluster_of_five(SWIM_LEFT), *b = swim_fixture_new(NULL, 0);
+        struct swim_fixture *a = cluster_of_five(SWIM_LEFT), *b = swim_fixture_new(nullptr, 0);
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct memberlist_push_pull head;
         struct memberlist_reader r;
@@ -587,7 +587,7 @@ TEST(any_message_order_converges, .rows = 50)
                 uint32_t incarnation;
                 bool dead;
         } messages[40], swap;
-        CLEANUP(swim_fixture_freep) struct swim_fixture *first = swim_fixture_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *first = swim_fixture_new(nullptr, 0);
         uint32_t alive[5] = { 0 }, dead[5] = { 0 };
 
         for (size_t i = 0; i < ARRAY_LEN(messages); i++) {
@@ -636,7 +636,7 @@ TEST(any_message_order_converges, .rows = 50)
 
 TEST(full_table_evicts_only_dead_members, .timeout_s = 60)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 50);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(nullptr, 50);
         struct swim_stats c;
 
         for (unsigned k = 1; k < 50; k++)
@@ -660,7 +660,7 @@ TEST(full_table_evicts_only_dead_members, .timeout_s = 60)
  * once. */
 TEST(refutation_is_sent_despite_flood, .timeout_s = 60)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(nullptr, 0);
         struct swim_stats c;
 
         swim_fixture_add_members(b, 5);
@@ -678,7 +678,7 @@ TEST(refutation_is_sent_despite_flood, .timeout_s = 60)
 
 TEST(malformed_packets_are_counted, .timeout_s = 60)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(nullptr, 0);
         static const struct {
                 const char *bytes;
                 size_t n;
@@ -699,7 +699,7 @@ TEST(accusation_from_an_overlong_name_is_not_forwarded, .rows = 3)
 {
         static const size_t lengths[] = { 255, 256, 100000 };
         static const uint8_t accuser[100000];
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(nullptr, 0);
         struct swim_stats stats;
 
         swim_fixture_alive(b, 1, 1);
@@ -717,9 +717,9 @@ TEST(accusation_from_an_overlong_name_is_not_forwarded, .rows = 3)
 
 TEST(new_validates_config, .timeout_s = 60)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(nullptr, 0);
         struct swim_conf ok = swim_fixture_conf(b, "n9", 0), c;
-        struct swim *s = NULL;
+        struct swim *s = nullptr;
         char name[300];
 
         memset(name, 'x', 299);
@@ -732,12 +732,12 @@ TEST(new_validates_config, .timeout_s = 60)
         ck_assert_int_eq(swim_new(&s, &c, 0), -EINVAL);
         c = ok, c.advertise.ip.family = IP_NONE;
         ck_assert_int_eq(swim_new(&s, &c, 0), -EINVAL);
-        c = ok, c.tuning = NULL;
+        c = ok, c.tuning = nullptr;
         ck_assert_int_eq(swim_new(&s, &c, 0), -EINVAL);
         ck_assert_ptr_null(s);
         ck_assert_int_eq(swim_new(&s, &ok, 0), 0);
         ck_assert_ptr_null(swim_free(s));
-        ck_assert_ptr_null(swim_free(NULL));
+        ck_assert_ptr_null(swim_free(nullptr));
 }
 
 UNIT_MAIN();

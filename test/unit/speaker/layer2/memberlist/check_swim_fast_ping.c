@@ -98,11 +98,11 @@ TEST(first_miss_triggers_indirect_pings_and_probe)
         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, "n1", 1), 3);
         swim_fixture_run(b, TIMEOUT);
         ck_assert_uint_eq(swim_fixture_find_event(b, 1, SWIM_FAST_PING_MISSED, "n1")->n_missed, 2);
-        ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_FAST_PING_RECOVERED, NULL), 0);
+        ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_FAST_PING_RECOVERED, nullptr), 0);
         swim_fixture_ack(b, 1, (uint32_t)seq); /* a late ack still shows that the target is alive */
         ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_FAST_PING_RECOVERED, "n1"), 1);
         ack_pings_for(b, 300, 1);
-        ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_FAST_PING_MISSED, NULL), 0);
+        ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_FAST_PING_MISSED, nullptr), 0);
 }
 
 /* Three pings are missed within the time that a LAN probe takes. Later pings use the normal interval. */
@@ -187,7 +187,7 @@ TEST(indirect_acks_prevent_repeated_misses)
         }
         ack_pings_for(b, 500, 1); /* The direct path works again, so indirect pings stop. */
         (void)wait_ping(b);
-        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_INDIRECT_PING, NULL, -1), 0);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_INDIRECT_PING, nullptr, -1), 0);
 }
 
 /* The round-trip time exceeds the timeout. After a few misses, the timeout grows to fit it. */
@@ -201,7 +201,7 @@ TEST(timeout_adapts_to_round_trip_time)
                 swim_fixture_run(b, 90);
                 swim_fixture_ack(b, 1, seqs[0]);
                 if (round > 20)
-                        ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_FAST_PING_MISSED, NULL), 0);
+                        ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_FAST_PING_MISSED, nullptr), 0);
         }
 }
 
@@ -327,7 +327,7 @@ TEST(rejoined_target_returns_to_fast_interval, .rows = 18)
         ck_assert_uint_le(b->now_ms - begun, INTERVAL);
         swim_fixture_ack(b, 1, swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_PING, "n1", 1)->m.seq);
         ack_pings_for(b, 300, 1);
-        ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_FAST_PING_MISSED, NULL), 0);
+        ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_FAST_PING_MISSED, nullptr), 0);
 }
 
 /* A member that takes over the fast pings from another member must also be able to ping a target that it has
@@ -365,7 +365,7 @@ TEST(left_target_is_not_pinged)
         swim_fixture_run(b, 3000);
         swim_fixture_clear(b);
         swim_fixture_run(b, 3000);
-        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, NULL, -1), 0);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, nullptr, -1), 0);
         ck_assert_uint_eq(b->n_events, 0);
         swim_fixture_alive(b, 1, 2);
         ack_pings_for(b, 300, 1);
@@ -405,7 +405,7 @@ TEST(new_target_list_replaces_old)
         swim_fixture_run(b, 2000);
         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, "n1", -1), 0);
         ck_assert_uint_ge(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, "n2", -1), 19);
-        ck_assert_int_eq(set_targets(b, NULL, 0), 0);
+        ck_assert_int_eq(set_targets(b, nullptr, 0), 0);
         swim_fixture_clear(b);
         swim_fixture_run(b, 1000);
         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, "n2", -1), 0);
@@ -438,7 +438,7 @@ TEST(total_ping_rate_is_limited)
         static char names[99][8];
         const char *all[99];
         struct tuning t = tuning_lan;
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = NULL;
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = nullptr;
         struct swim_stats c;
 
         t.probe_interval = 10000000;

@@ -11,7 +11,7 @@ static struct swim_fixture_msg next_ping(struct swim_fixture *b)
         const struct swim_fixture_msg *m;
 
         swim_fixture_clear(b);
-        while (!(m = swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_PING, NULL, -1)))
+        while (!(m = swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_PING, nullptr, -1)))
                 swim_fixture_run(b, 1);
         return *m;
 }
@@ -38,7 +38,7 @@ static size_t health(const struct swim_fixture *b)
 
 TEST(acks_pings_addressed_to_self)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(nullptr, 0);
         struct swim_addr source = swim_fixture_addr(7);
         struct memberlist_msg ping = {
                 .type = MEMBERLIST_MSG_PING, .seq = 5, .node = swim_fixture_bytes("n0")
@@ -47,20 +47,20 @@ TEST(acks_pings_addressed_to_self)
         swim_fixture_add_members(b, 3);
         drain_broadcasts(b);
         swim_fixture_deliver(b, 1, &ping);
-        ck_assert_uint_eq(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_ACK, NULL, 1)->m.seq, 5);
+        ck_assert_uint_eq(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_ACK, nullptr, 1)->m.seq, 5);
         ck_assert_uint_eq(b->n_msgs, 1);
         swim_fixture_clear(b);
         ping.node = swim_fixture_bytes(""); /* old memberlist versions send no node name */
         swim_fixture_deliver(b, 1, &ping);
-        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ACK, NULL, 1), 1);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ACK, nullptr, 1), 1);
         ping.source_addr = (struct memberlist_bytes){ source.ip.b, 4 };
         ping.source_port = 999;
         swim_fixture_deliver(b, 1, &ping);
-        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ACK, NULL, 7), 1);
-        ck_assert_uint_eq(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_ACK, NULL, 7)->to.port, 999);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ACK, nullptr, 7), 1);
+        ck_assert_uint_eq(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_ACK, nullptr, 7)->to.port, 999);
         ping.source_port = 0; /* a source address without a port is ignored */
         swim_fixture_deliver(b, 1, &ping);
-        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ACK, NULL, 1), 2);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ACK, nullptr, 1), 2);
         swim_fixture_clear(b);
         ping.node = swim_fixture_bytes("n1"); /* a ping for an earlier member at this address */
         swim_fixture_deliver(b, 1, &ping);
@@ -71,7 +71,7 @@ TEST(acks_pings_addressed_to_self)
  * it can refute. */
 TEST(dead_or_left_sender_gets_suspect_message, .rows = 2)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(nullptr, 0);
         struct memberlist_msg ping = { .type = MEMBERLIST_MSG_PING,
                 .seq = 5,
                 .node = swim_fixture_bytes("n0"),
@@ -80,7 +80,7 @@ TEST(dead_or_left_sender_gets_suspect_message, .rows = 2)
         swim_fixture_add_members(b, 4);
         drain_broadcasts(b);
         swim_fixture_deliver(b, 1, &ping);
-        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_SUSPECT, NULL, -1), 0);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_SUSPECT, nullptr, -1), 0);
         swim_fixture_dead(b, 1, 3, _i ? 1 : 2); /* n1 is dead in one iteration and has left in the other */
         swim_fixture_clear(b);
         swim_fixture_deliver(b, 1, &ping);
@@ -90,12 +90,12 @@ TEST(dead_or_left_sender_gets_suspect_message, .rows = 2)
         b->now_ms += 1000;
         swim_fixture_deliver(b, 1, &ping);
         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_SUSPECT, "n1", 1), 2);
-        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ACK, NULL, 1), 3);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ACK, nullptr, 1), 3);
 }
 
 TEST(probes_each_live_member_once_per_pass)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(nullptr, 0);
 
         swim_fixture_add_members(b, 5);
         swim_fixture_dead(b, 4, 1, 2);
@@ -122,7 +122,7 @@ TEST(probes_each_live_member_once_per_pass)
 
 TEST(indirect_ack_completes_probe)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(nullptr, 0);
         struct swim_fixture_msg m;
         unsigned k;
 
@@ -131,10 +131,10 @@ TEST(indirect_ack_completes_probe)
         m = next_ping(b);
         k = m.to.ip.b[3];
         swim_fixture_run(b, 500);
-        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_INDIRECT_PING, NULL, -1), 3);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_INDIRECT_PING, nullptr, -1), 3);
         for (size_t i = 0; i < 3; i++) {
                 const struct swim_fixture_msg *request =
-                        swim_fixture_find_sent(b, i, MEMBERLIST_MSG_INDIRECT_PING, NULL, -1);
+                        swim_fixture_find_sent(b, i, MEMBERLIST_MSG_INDIRECT_PING, nullptr, -1);
 
                 ck_assert_uint_eq(request->m.seq, m.m.seq);
                 ck_assert(request->m.nack);
@@ -174,7 +174,7 @@ TEST(probe_outcome_sets_health_and_suspicion, .rows = ARRAY_LEN(probe_cases))
 {
         const struct probe_case *t = &probe_cases[_i];
         struct tuning tuning = tuning_lan;
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = NULL;
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = nullptr;
         struct swim_fixture_msg m;
         const struct swim_fixture_event *e;
         uint64_t began;
@@ -198,7 +198,7 @@ TEST(probe_outcome_sets_health_and_suspicion, .rows = ARRAY_LEN(probe_cases))
         swim_fixture_run(b, 410);
         ck_assert_msg(health(b) == t->health, "%s: %zu", t->name, health(b));
         e = swim_fixture_find_event(b, 0, SWIM_SUSPECTED, name);
-        ck_assert_msg((e != NULL) == t->suspected, "%s", t->name);
+        ck_assert_msg((e != nullptr) == t->suspected, "%s", t->name);
         if (e)
                 ck_assert_uint_eq(e->at_ms - began, 1000);
 }
@@ -207,7 +207,7 @@ TEST(probe_outcome_sets_health_and_suspicion, .rows = ARRAY_LEN(probe_cases))
  * afterwards and only once. */
 TEST(poor_health_lengthens_probes)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(nullptr, 0);
         struct swim_fixture_msg m;
         uint64_t began;
 
@@ -229,15 +229,15 @@ TEST(poor_health_lengthens_probes)
         ck_assert_uint_eq(b->now_ms - began, 3000);
         ck_assert_uint_eq(b->streams[0].timeout_ms, 2500);
         /* the next probe started at once */
-        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, NULL, -1), 2);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, nullptr, -1), 2);
         swim_fixture_run(b, 900);
-        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, NULL, -1), 2);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, nullptr, -1), 2);
         (void)m; /* this ping is never acked */
 }
 
 TEST(probe_of_suspect_includes_suspect_message)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(nullptr, 0);
         const struct swim_fixture_msg *ping, *suspect;
 
         swim_fixture_add_members(b, 2);
@@ -260,7 +260,7 @@ TEST(probe_of_suspect_includes_suspect_message)
 TEST(own_suspects_are_pinged_with_backoff)
 {
         static const uint64_t after[] = { 1000, 3000, 7000, 11000 };
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(nullptr, 0);
         uint64_t began;
 
         swim_fixture_add_members(b, 10);
@@ -308,7 +308,7 @@ static struct memberlist_msg indirect_ping_for(unsigned k, bool nack)
 
 TEST(indirect_ping_is_relayed)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(nullptr, 0);
         struct memberlist_msg request = indirect_ping_for(2, true);
         const struct swim_fixture_msg *ping;
         struct swim_addr source = swim_fixture_addr(9);
@@ -320,9 +320,9 @@ TEST(indirect_ping_is_relayed)
         ck_assert_ptr_nonnull(ping);
         ck_assert_uint_ne(ping->m.seq, 4711);
         swim_fixture_ack(b, 2, ping->m.seq);
-        ck_assert_uint_eq(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_ACK, NULL, 1)->m.seq, 4711);
+        ck_assert_uint_eq(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_ACK, nullptr, 1)->m.seq, 4711);
         swim_fixture_run(b, 600);
-        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_NACK, NULL, -1), 0);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_NACK, nullptr, -1), 0);
 
         /* Without an ack, a nack goes to the requester's stated source address after the probe timeout. */
         swim_fixture_clear(b);
@@ -331,11 +331,11 @@ TEST(indirect_ping_is_relayed)
         swim_fixture_deliver(b, 1, &request);
         ping = swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_PING, "n2", 2);
         swim_fixture_run(b, 499);
-        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_NACK, NULL, -1), 0);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_NACK, nullptr, -1), 0);
         swim_fixture_run(b, 1);
-        ck_assert_uint_eq(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_NACK, NULL, 9)->m.seq, 4711);
+        ck_assert_uint_eq(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_NACK, nullptr, 9)->m.seq, 4711);
         swim_fixture_ack(b, 2, ping->m.seq); /* too late */
-        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ACK, NULL, 9), 0);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ACK, nullptr, 9), 0);
 
         swim_fixture_clear(b); /* No nack is sent unless requested. Port 0 means the local port. */
         request.nack = false;
@@ -343,12 +343,12 @@ TEST(indirect_ping_is_relayed)
         swim_fixture_deliver(b, 1, &request);
         ck_assert_uint_eq(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_PING, "n2", 2)->to.port, 7946);
         swim_fixture_run(b, 600);
-        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_NACK, NULL, -1), 0);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_NACK, nullptr, -1), 0);
 }
 
 TEST(relayed_pings_are_limited)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(nullptr, 0);
         struct memberlist_msg request = indirect_ping_for(2, false);
 
         swim_fixture_add_members(b, 2);
@@ -367,7 +367,7 @@ TEST(relayed_pings_are_limited)
 
 TEST(unknown_sequence_numbers_are_ignored)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(nullptr, 0);
 
         swim_fixture_add_members(b, 3);
         for (uint32_t seq = 0; seq < 5000; seq++) {
@@ -392,7 +392,7 @@ static size_t longest_datagram(const struct swim_fixture *b)
 
 TEST(gossip_fills_packets_up_to_retransmit_limit)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(nullptr, 0);
         bool to[64] = { false };
 
         for (unsigned k = 1; k < 60; k++)
@@ -419,7 +419,7 @@ TEST(gossip_fills_packets_up_to_retransmit_limit)
 
 TEST(packets_leave_room_for_overhead)
 {
-        struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        struct swim_fixture *b = swim_fixture_new(nullptr, 0);
         struct swim_conf c = swim_fixture_conf(b, "n0", 0);
 
         swim_free(b->s);
@@ -435,7 +435,7 @@ TEST(packets_leave_room_for_overhead)
 
 TEST(acks_piggyback_broadcasts)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(nullptr, 0);
 
         swim_fixture_add_members(b, 3);
         drain_broadcasts(b);
@@ -445,13 +445,13 @@ TEST(acks_piggyback_broadcasts)
                 &(struct memberlist_msg){
                         .type = MEMBERLIST_MSG_PING, .seq = 5, .node = swim_fixture_bytes("n0") });
         ck_assert_uint_eq(b->n_datagrams, 1);
-        ck_assert_uint_eq(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_ACK, NULL, 1)->datagram, 0);
+        ck_assert_uint_eq(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_ACK, nullptr, 1)->datagram, 0);
         ck_assert_uint_eq(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_ALIVE, "n0", 1)->datagram, 0);
 }
 
 TEST(dead_members_get_gossip_for_limited_time)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(nullptr, 0);
 
         swim_fixture_add_members(b, 2);
         drain_broadcasts(b);
@@ -468,7 +468,7 @@ TEST(dead_members_get_gossip_for_limited_time)
 
 TEST(left_members_get_no_gossip)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(nullptr, 0);
 
         swim_fixture_add_members(b, 2);
         drain_broadcasts(b);
@@ -489,7 +489,7 @@ TEST(push_pull_interval_scales_with_cluster_size, .rows = ARRAY_LEN(push_pull_ca
 {
         const struct push_pull_case *t = &push_pull_cases[_i];
         struct tuning tuning = tuning_lan;
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = NULL;
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = nullptr;
         uint64_t first = 0;
 
         tuning.probe_interval = 100000000; /* so that no member is declared dead during the test */
@@ -509,9 +509,9 @@ TEST(push_pull_interval_scales_with_cluster_size, .rows = ARRAY_LEN(push_pull_ca
 TEST(no_push_pull_when_alone_or_disabled)
 {
         struct tuning tuning = tuning_lan;
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = NULL, *none = NULL;
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = nullptr, *none = nullptr;
 
-        b = swim_fixture_new(NULL, 0);
+        b = swim_fixture_new(nullptr, 0);
         swim_fixture_run(b, 200000);
         ck_assert_uint_eq(b->n_push_pulls, 0); /* there is no peer */
         tuning.push_pull_interval = 0;
@@ -527,7 +527,7 @@ TEST(no_push_pull_when_alone_or_disabled)
  * read. */
 TEST(local_stall_causes_no_suspicion)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(nullptr, 0);
         struct swim_fixture_msg m;
 
         swim_fixture_add_members(b, 3);
@@ -541,7 +541,7 @@ TEST(local_stall_causes_no_suspicion)
         swim_fixture_ack(b, m.to.ip.b[3], m.m.seq); /* then the loop reads the received ack */
         swim_fixture_run(b, 200);
         ck_assert_uint_eq(b->n_events, 0);
-        ck_assert_uint_le(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, NULL, -1), 2);
+        ck_assert_uint_le(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, nullptr, -1), 2);
 
         /* A suspicion that expired during the stall also waits for its refutation. */
         swim_fixture_suspect(b, 1, 1, 2);

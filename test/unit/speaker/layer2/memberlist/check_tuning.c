@@ -51,7 +51,7 @@ TEST(missing_keys_keep_the_profile)
         for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
                 struct tuning t;
 
-                ck_assert_int_eq(tuning_parse(&t, rows[i], strlen(rows[i]), NULL), 0);
+                ck_assert_int_eq(tuning_parse(&t, rows[i], strlen(rows[i]), nullptr), 0);
                 ck_assert_msg(same(&t, &tuning_lan), "%s", rows[i]);
         }
 }
@@ -110,13 +110,13 @@ TEST(parses_go_durations, .rows = ARRAY_LEN(durations))
 }
 
 static const struct {
-        const char *json, *message; /* message is NULL if the input is valid */
+        const char *json, *message; /* message is nullptr if the input is valid */
 } values[] = {
-        { "{\"PushPullInterval\":\"0\"}", NULL },
-        { "{\"probeinterval\":\"2s\"}", NULL },
-        { "{\"GossipToTheDeadTime\":\"0s\"}", NULL },
-        { "{\"IndirectChecks\":0}", NULL },
-        { "{\"UDPBufferSize\":65507}", NULL },
+        { "{\"PushPullInterval\":\"0\"}", nullptr },
+        { "{\"probeinterval\":\"2s\"}", nullptr },
+        { "{\"GossipToTheDeadTime\":\"0s\"}", nullptr },
+        { "{\"IndirectChecks\":0}", nullptr },
+        { "{\"UDPBufferSize\":65507}", nullptr },
         { "{\"UDPBufferSize\":65508}", "UDPBufferSize: 65508 is not between 512 and 65507" },
         { "{\"UDPBufferSize\":0}", "UDPBufferSize: 0 is not between 512 and 65507" },
         { "{\"HandoffQueueDepth\":0}", "HandoffQueueDepth: 0 is not between 1 and 1000000" },

@@ -169,12 +169,12 @@ TEST(new_validates_config, .rows = ARRAY_LEN(new_cases))
 {
         struct rng rng = { 1 };
         struct announce_conf conf = { new_cases[_i].refresh_ms, new_cases[_i].rate_s, &rng, may_announce,
-                primary_iface, NULL, 0 };
-        struct announce *a = NULL;
+                primary_iface, nullptr, 0 };
+        struct announce *a = nullptr;
         int r = announce_new(&a, &conf);
 
         ck_assert_msg(r == new_cases[_i].want, "%s: got %d", new_cases[_i].name, r);
-        ck_assert_msg((a != NULL) == (r == 0), "%s: output touched on failure", new_cases[_i].name);
+        ck_assert_msg((a != nullptr) == (r == 0), "%s: output touched on failure", new_cases[_i].name);
         (void)announce_free(a);
 }
 
@@ -355,8 +355,8 @@ TEST(removed_interface_is_not_used)
         announce_remove_iface(fx.a, IP_V6, 4);
         fx.n = 0;
         run(&fx, 100000);
-        ck_assert_uint_eq(count(&fx, NULL, 3), 0);
-        ck_assert_uint_gt(count(&fx, NULL, 4), 8);
+        ck_assert_uint_eq(count(&fx, nullptr, 3), 0);
+        ck_assert_uint_gt(count(&fx, nullptr, 4), 8);
         fixture_fini(&fx);
 }
 
@@ -549,8 +549,8 @@ TEST(blocked_interface_is_retried, .rows = ARRAY_LEN(queue_cases))
         run(&fx, 200);
         ck_assert_msg(fx.n > n || queue_cases[_i].min_sent < 500, "%s: not at once", queue_cases[_i].name);
         run(&fx, 60000);
-        ck_assert_uint_eq(count(&fx, NULL, 4), 500);
-        n = count(&fx, NULL, 3);
+        ck_assert_uint_eq(count(&fx, nullptr, 4), 500);
+        n = count(&fx, nullptr, 3);
         ck_assert_msg(n >= queue_cases[_i].min_sent && n <= 500, "%s: %zu", queue_cases[_i].name, n);
         fixture_fini(&fx);
 }

@@ -139,7 +139,7 @@ static void random_ips(struct ip *ips, size_t n, enum ip_family family, unsigned
 
 static bool contains(const struct ip *ips, size_t n, const struct ip *ip)
 {
-        return bsearch(ip, ips, n, sizeof(*ips), by_ip) != NULL;
+        return bsearch(ip, ips, n, sizeof(*ips), by_ip) != nullptr;
 }
 
 static const struct {

@@ -10,7 +10,7 @@
 #include "speaker/layer2/net/exclude.h"
 #include "test/lib/unit.h"
 
-/* Each case has a Go pattern, a name that it matches, and a name that it does not match (NULL if there is
+/* Each case has a Go pattern, a name that it matches, and a name that it does not match (nullptr if there is
  * none). The cases were checked against Go's regexp package. */
 static const struct {
         const char *pattern, *yes, *no;
@@ -66,7 +66,7 @@ static const struct {
         { "^[.[]+$", "[.", "a" },
         { "^[[.]+$", "[.", "a" },
         { "(?i)^ETH", "eth0", "xeth" },
-        { "", "anything", NULL },
+        { "", "anything", nullptr },
         { ".", "a", "" },
         { "^\\$\\^\\|\\(\\)\\[\\]\\{\\}\\*\\+\\?\\\\$", "$^|()[]{}*+?\\", "" },
         { "^en(p[0-9]+s[0-9]+|o[0-9]+)$", "enp3s0", "ens3" },
@@ -121,23 +121,23 @@ static const struct {
 static struct exclude *exclude_of(const char *pattern, struct err *e)
 {
         char text[2048] = "announcedInterfacesToExclude: ['";
-        struct exclude *x = NULL;
+        struct exclude *x = nullptr;
 
         strncat(text, pattern, sizeof(text) - 64);
         /* YAML escapes a single quote by doubling it. */
         for (char *quote = text + 32; (quote = strchr(quote, '\'')); quote += 2)
                 memmove(quote + 1, quote, strlen(quote) + 1);
         strncat(text, "']\n", 4);
-        return exclude_parse(&x, text, strlen(text), e) == 0 ? x : NULL;
+        return exclude_parse(&x, text, strlen(text), e) == 0 ? x : nullptr;
 }
 
 TEST(patterns_match_like_go, .rows = ARRAY_LEN(match_cases))
 {
-        CLEANUP(exclude_freep) struct exclude *x = NULL;
+        CLEANUP(exclude_freep) struct exclude *x = nullptr;
         struct err e = { 0 };
 
         x = exclude_of(match_cases[_i].pattern, &e);
-        ck_assert_msg(x != NULL, "%s: %s", match_cases[_i].pattern, e.text);
+        ck_assert_msg(x != nullptr, "%s: %s", match_cases[_i].pattern, e.text);
         ck_assert_msg(exclude_matches(x, match_cases[_i].yes), "%s: %s", match_cases[_i].pattern,
                 match_cases[_i].yes);
         if (match_cases[_i].no)
@@ -187,7 +187,7 @@ TEST(default_list_excludes_virtual_interfaces)
         static const char *const in[] = { "docker0", "veth12ab", "lo", "cali0123", "kube-ipvs0", "lxc_health",
                 "cni0" };
         static const char *const out[] = { "eth0", "ens3", "bond0", "br0", "eth0.10", "lo1", "wlan0" };
-        CLEANUP(exclude_freep) struct exclude *x = NULL;
+        CLEANUP(exclude_freep) struct exclude *x = nullptr;
         struct err e = { 0 };
 
         ck_assert_int_eq(exclude_parse(&x, yaml, strlen(yaml), &e), 0);
@@ -218,20 +218,20 @@ static const struct {
 
 TEST(validates_file_structure, .rows = ARRAY_LEN(file_cases))
 {
-        CLEANUP(exclude_freep) struct exclude *x = NULL;
+        CLEANUP(exclude_freep) struct exclude *x = nullptr;
         struct err e = { 0 };
         int r = exclude_parse(&x, file_cases[_i].yaml, strlen(file_cases[_i].yaml), &e);
 
         ck_assert_msg(r == file_cases[_i].want, "\"%s\": got %d, %s", file_cases[_i].yaml, r, e.text);
-        ck_assert((x != NULL) == (r == 0));
+        ck_assert((x != nullptr) == (r == 0));
         ck_assert((e.text[0] != '\0') == (r < 0));
-        ck_assert(!exclude_matches(NULL, "lo"));
+        ck_assert(!exclude_matches(nullptr, "lo"));
 }
 
 TEST(enforces_count_and_length_limits)
 {
         static char yaml[EXCLUDE_COUNT_MAX * 8 + EXCLUDE_PATTERN_MAX * 2];
-        CLEANUP(exclude_freep) struct exclude *x = NULL;
+        CLEANUP(exclude_freep) struct exclude *x = nullptr;
         size_t len = strlen("announcedInterfacesToExclude:\n");
         struct err e = { 0 };
 
@@ -254,7 +254,7 @@ TEST(enforces_count_and_length_limits)
 /* A name that exceeds the matcher's memory counts as excluded. The next name is matched normally. */
 TEST(match_limit_counts_as_excluded)
 {
-        CLEANUP(exclude_freep) struct exclude *x = NULL;
+        CLEANUP(exclude_freep) struct exclude *x = nullptr;
         char full[EXCLUDE_PATTERN_MAX + 1];
         struct err e = { 0 };
 
@@ -262,11 +262,11 @@ TEST(match_limit_counts_as_excluded)
                 memcpy(full + i, i + 4 < EXCLUDE_PATTERN_MAX ? "a?.*" : "[bc]", 5);
         /* Without repeated groups, the workspace is large enough for the longest pattern. */
         x = exclude_of(full, &e);
-        ck_assert_msg(x != NULL, "%s", e.text);
+        ck_assert_msg(x != nullptr, "%s", e.text);
         ck_assert(exclude_matches(x, "aaaaaaaaaaaaaac") && !exclude_matches(x, "aaaaaaaaaaaaaaa"));
         x = exclude_free(x);
         x = exclude_of("^a(b?c?d?e?f?g?h?i?j?k?l?m?n?o?p?q?r?s?t?u?v?w?x?){100}$", &e);
-        ck_assert_msg(x != NULL, "%s", e.text);
+        ck_assert_msg(x != nullptr, "%s", e.text);
         ck_assert(exclude_matches(x, "a!") && !exclude_matches(x, "eth0"));
 }
 
@@ -275,7 +275,7 @@ TEST(accepts_same_yaml_as_metallb)
 {
         static const char yaml[] = "announcedinterfacestoExclude: ['^lo$', 57, true, '^[[:word:]]+x$']\n";
         static const char *const names[] = { "lo", "eth57", "istrue", "a_x" };
-        struct exclude *x = NULL;
+        struct exclude *x = nullptr;
         struct err e = { 0 };
 
         ck_assert_int_eq(exclude_parse(&x, yaml, strlen(yaml), &e), 0);

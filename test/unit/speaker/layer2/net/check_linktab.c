@@ -153,7 +153,7 @@ static void put_done(struct nl_builder *n, uint16_t type, uint16_t flags, int co
 
 static struct linktab *new_table(void)
 {
-        struct linktab *t = NULL;
+        struct linktab *t = nullptr;
 
         t = linktab_new();
         return t;
@@ -422,7 +422,7 @@ TEST(tracks_addresses_and_subnets)
 
         put_link(&n, RTM_NEWLINK, (struct iface){ .index = 2, .name = "eth0", .flags = UP });
         put_addr(&n, RTM_NEWADDR, 2, "192.0.2.5", "192.0.2.5", 24);
-        put_addr(&n, RTM_NEWADDR, 2, NULL, "fd00::5", 64);
+        put_addr(&n, RTM_NEWADDR, 2, nullptr, "fd00::5", 64);
         put_addr(&n, RTM_NEWADDR, 2, "10.0.0.1", "10.0.0.9", 32); /* a point-to-point address with a peer */
         put_addr(&n, RTM_NEWADDR, 99, "192.0.2.9", "192.0.2.9", 24);
         ck_assert(apply(t, &n).changed);

@@ -40,7 +40,7 @@ struct fixture {
 
 static const struct linktab_link *get_link(void *ctx, unsigned ifindex)
 {
-        return ifindex == DOWN ? NULL : &((struct fixture *)ctx)->link;
+        return ifindex == DOWN ? nullptr : &((struct fixture *)ctx)->link;
 }
 
 static bool ask(void *ctx, const struct linktab_link *l UNUSED, const struct ip *ip)

@@ -41,7 +41,7 @@ static void on_closed(void *ctx)
 
 static void open_and_close(enum ip_family family, uint32_t buffer_bytes)
 {
-        struct packet_socket_batcher batcher = { .opens = NULL };
+        struct packet_socket_batcher batcher = { .opens = nullptr };
         struct bpf_socket_filter filter;
         bool has_state = false;
         struct packet_socket_conf conf = { .batcher = &batcher,
@@ -52,7 +52,7 @@ static void open_and_close(enum ip_family family, uint32_t buffer_bytes)
                 .on_frame = on_frame,
                 .on_state = on_state,
                 .ctx = &has_state };
-        struct packet_socket *ps = NULL;
+        struct packet_socket *ps = nullptr;
         uv_loop_t loop;
 
         ck_assert(lan_new());
@@ -63,7 +63,7 @@ static void open_and_close(enum ip_family family, uint32_t buffer_bytes)
         ps = packet_socket_new(&loop, &conf);
         while (!has_state)
                 (void)uv_run(&loop, UV_RUN_ONCE);
-        packet_socket_close(ps, on_closed, NULL);
+        packet_socket_close(ps, on_closed, nullptr);
         (void)uv_run(&loop, UV_RUN_DEFAULT);
         ck_assert_int_eq(uv_loop_close(&loop), 0);
 }

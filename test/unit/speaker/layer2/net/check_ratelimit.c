@@ -17,7 +17,7 @@ static void mac_of(uint8_t mac[6], unsigned n)
 
 TEST(enforces_rate)
 {
-        CLEANUP(ratelimit_freep) struct ratelimit *l = NULL;
+        CLEANUP(ratelimit_freep) struct ratelimit *l = nullptr;
         unsigned passed = 0;
 
         ck_assert_int_eq(ratelimit_new(&l, 10000, 5), 0);
@@ -30,7 +30,7 @@ TEST(enforces_rate)
 
 TEST(flood_does_not_limit_other_senders)
 {
-        CLEANUP(ratelimit_freep) struct ratelimit *l = NULL;
+        CLEANUP(ratelimit_freep) struct ratelimit *l = nullptr;
         uint8_t mac[6];
 
         ck_assert_int_eq(ratelimit_new(&l, 100, 5), 0);
@@ -44,7 +44,7 @@ TEST(flood_does_not_limit_other_senders)
 /* A sender that stays within the rate is never limited, however late the loop processes its requests. */
 TEST(sender_within_rate_is_never_limited)
 {
-        CLEANUP(ratelimit_freep) struct ratelimit *l = NULL;
+        CLEANUP(ratelimit_freep) struct ratelimit *l = nullptr;
 
         ck_assert_int_eq(ratelimit_new(&l, 100, 5), 0);
         for (uint64_t ms = 5; ms < 100000; ms += 10)
@@ -58,7 +58,7 @@ TEST(sender_within_rate_is_never_limited)
 
 TEST(table_is_bounded)
 {
-        CLEANUP(ratelimit_freep) struct ratelimit *l = NULL;
+        CLEANUP(ratelimit_freep) struct ratelimit *l = nullptr;
         uint8_t mac[6];
         unsigned limited = 0;
 
@@ -77,7 +77,7 @@ TEST(table_is_bounded)
 /* A sender that keeps sending is never evicted, so forging other addresses does not get it more replies. */
 TEST(evicts_least_recently_seen_sender)
 {
-        CLEANUP(ratelimit_freep) struct ratelimit *l = NULL;
+        CLEANUP(ratelimit_freep) struct ratelimit *l = nullptr;
         unsigned passed = 0;
         uint8_t mac[6];
 
@@ -94,12 +94,12 @@ TEST(evicts_least_recently_seen_sender)
 
 TEST(new_reports_errors)
 {
-        struct ratelimit *l = NULL;
+        struct ratelimit *l = nullptr;
 
         ck_assert_int_eq(ratelimit_new(&l, 0, 5), -EINVAL);
         ck_assert_ptr_null(l);
 
-        ck_assert_ptr_null(ratelimit_free(NULL));
+        ck_assert_ptr_null(ratelimit_free(nullptr));
 }
 
 UNIT_MAIN();

@@ -47,7 +47,7 @@ static void on_reply(void *ctx, const uint8_t mac[static 6], uint32_t token, boo
         seen.token = token;
         memcpy(seen.mac, mac, 6);
         if (seen.close)
-                reach_close(reach, on_closed, NULL);
+                reach_close(reach, on_closed, nullptr);
 }
 
 static void on_message(
@@ -67,7 +67,7 @@ static bool allow_query(void *ctx UNUSED, const struct ip *ip UNUSED)
 
 #define QUERY_MS 133
 
-static const struct reach_conf conf = { on_reply, on_message, NULL, allow_query, QUERY_MS, NULL };
+static const struct reach_conf conf = { on_reply, on_message, nullptr, allow_query, QUERY_MS, nullptr };
 
 static struct ip host(int family, unsigned n)
 {
@@ -123,7 +123,7 @@ static void setup(void)
         reach = reach_new(&loop, &conf);
         /* IPv6 starts to work a moment after the link comes up. */
         for (unsigned i = 0; i < 50 && seen.n == 0; i++)
-                if (reach_echo(reach, &local, remote_mac, NULL, 0))
+                if (reach_echo(reach, &local, remote_mac, nullptr, 0))
                         (void)run(QUIET_MS);
         while (run(10) > 0)
                 continue;
@@ -132,7 +132,7 @@ static void setup(void)
 static void close_reach(void)
 {
         if (!seen.close)
-                reach_close(reach, on_closed, NULL);
+                reach_close(reach, on_closed, nullptr);
         ck_assert_int_eq(uv_run(&loop, UV_RUN_DEFAULT), 0);
         ck_assert(seen.closed);
 }
@@ -212,9 +212,9 @@ TEST(echo_is_answered, .rows = 2)
 
         ck_assert(reach_echo(reach, &local, remote_mac, &ip, 0x12345678));
         expect_reply(0x12345678);
-        ck_assert(reach_echo(reach, &local, remote_mac, NULL, 2));
+        ck_assert(reach_echo(reach, &local, remote_mac, nullptr, 2));
         expect_reply(2);
-        ck_assert(reach_echo(reach, &local, absent_mac, NULL, 3));
+        ck_assert(reach_echo(reach, &local, absent_mac, nullptr, 3));
         ck_assert_uint_eq(run(QUIET_MS), 0);
 }
 
@@ -338,7 +338,7 @@ TEST(gateway_mac_is_resolved, .rows = 2)
         ck_assert(!reach_is_gateway(reach, &local, remote_mac, &vip));
         ck_assert_uint_eq(run(1100), 0); /* The learned MAC outlives the cached table. */
         ck_assert(reach_is_gateway(reach, &local, remote_mac, &vip));
-        ck_assert(reach_is_gateway(reach, &local, remote_mac, NULL));
+        ck_assert(reach_is_gateway(reach, &local, remote_mac, nullptr));
         ck_assert(!reach_is_gateway(reach, &local, remote_mac, &gateway));
         ck_assert(!reach_is_gateway(reach, &local, absent_mac, &vip));
 }
@@ -415,9 +415,9 @@ TEST(sockets_are_opened_later)
         ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &(struct rlimit){ 0, limit.rlim_max }), 0);
         reach = reach_new(&loop, &conf);
         ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &limit), 0);
-        ck_assert(!reach_echo(reach, &local, remote_mac, NULL, 1));
+        ck_assert(!reach_echo(reach, &local, remote_mac, nullptr, 1));
         (void)run(1100);
-        ck_assert(reach_echo(reach, &local, remote_mac, NULL, 2));
+        ck_assert(reach_echo(reach, &local, remote_mac, nullptr, 2));
         expect_reply(2);
 }
 

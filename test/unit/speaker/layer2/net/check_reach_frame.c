@@ -190,12 +190,12 @@ TEST(source_fits_the_destination, .rows = ARRAY_LEN(sources))
 
         for (; l.n_addrs < 3 && sources[_i].addrs[l.n_addrs]; l.n_addrs++) {
                 ck_assert_int_eq(
-                        ip_prefix_parse(&addrs[l.n_addrs].subnet, sources[_i].addrs[l.n_addrs], NULL), 0);
+                        ip_prefix_parse(&addrs[l.n_addrs].subnet, sources[_i].addrs[l.n_addrs], nullptr), 0);
                 addrs[l.n_addrs].ip = addrs[l.n_addrs].subnet.ip;
         }
         ck_assert_int_eq(ip_parse(&to, sources[_i].to), 0);
         ck_assert_ptr_eq(
-                reach_source(&l, &to), sources[_i].source < 0 ? NULL : &addrs[sources[_i].source].ip);
+                reach_source(&l, &to), sources[_i].source < 0 ? nullptr : &addrs[sources[_i].source].ip);
 }
 
 /* The interface lists a floating IP first. */
@@ -218,7 +218,8 @@ TEST(own_address_is_the_source_if_it_fits, .rows = 4)
         for (size_t i = 0; i < ARRAY_LEN(addrs); i++) {
                 ck_assert_int_eq(ip_parse(&addrs[i].ip, addresses[i]), 0);
                 ck_assert_int_eq(
-                        ip_prefix_parse(&addrs[i].subnet, i < 2 ? "192.0.2.0/24" : "2001:db8::/64", NULL), 0);
+                        ip_prefix_parse(&addrs[i].subnet, i < 2 ? "192.0.2.0/24" : "2001:db8::/64", nullptr),
+                        0);
         }
         ck_assert_int_eq(ip_parse(&own, rows[_i].own), 0);
         ck_assert_int_eq(ip_parse(&to, rows[_i].to), 0);

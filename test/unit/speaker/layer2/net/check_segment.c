@@ -6,7 +6,7 @@
 
 static struct segment *new_segment(void)
 {
-        struct segment *s = NULL;
+        struct segment *s = nullptr;
 
         s = segment_new();
         return s;
@@ -54,7 +54,7 @@ TEST(expiry_removes_both_directions)
         ck_assert(segment_record_received(s, 1, 2));
         ck_assert(segment_record_received(s, 2, 1));
         for (unsigned i = 0; i < SEGMENT_MISSES + 1; i++)
-                removed |= segment_record_sent(s, 1, 1000 + i * SEGMENT_GRACE_MS, NULL, NULL);
+                removed |= segment_record_sent(s, 1, 1000 + i * SEGMENT_GRACE_MS, nullptr, nullptr);
         ck_assert(removed && !segment_same(s, 1, 2) && !segment_is_shared(s, 2));
 }
 
@@ -76,7 +76,7 @@ TEST(stacked_pairs_never_expire)
         ck_assert_msg(!segment_reset(s, 10), "it is known, not learnt");
         ck_assert(segment_same(s, 10, 11));
         for (unsigned i = 0; i < 10; i++)
-                ck_assert(!segment_record_sent(s, 10, 1000 + i * 10000, NULL, NULL));
+                ck_assert(!segment_record_sent(s, 10, 1000 + i * 10000, nullptr, nullptr));
         ck_assert(segment_record_received(s, 2, 3));
         ck_assert(segment_same(s, 10, 3));
         segment_clear_stacked(s);
@@ -92,14 +92,14 @@ TEST(pair_expires_after_missed_announcements)
 
         ck_assert(segment_record_received(s, 1, 2));
         for (unsigned i = 0; i < 100; i++) { /* The pair stays while announcements are received. */
-                ck_assert(!segment_record_sent(s, 1, now += 1000, NULL, NULL));
+                ck_assert(!segment_record_sent(s, 1, now += 1000, nullptr, nullptr));
                 ck_assert(!segment_record_received(s, 1, 2));
         }
         for (unsigned i = 0; i < SEGMENT_MISSES; i++)
-                ck_assert(!segment_record_sent(s, 1, now += 30000, NULL, NULL));
+                ck_assert(!segment_record_sent(s, 1, now += 30000, nullptr, nullptr));
         /* Announcements in the other direction do not count. */
-        ck_assert(!segment_record_sent(s, 2, now, NULL, NULL));
-        ck_assert(segment_record_sent(s, 1, now += 30000, NULL, NULL));
+        ck_assert(!segment_record_sent(s, 2, now, nullptr, nullptr));
+        ck_assert(segment_record_sent(s, 1, now += 30000, nullptr, nullptr));
         ck_assert(!segment_is_shared(s, 1) && !segment_is_shared(s, 2));
 }
 
@@ -110,7 +110,7 @@ TEST(burst_within_grace_period_keeps_pair)
 
         ck_assert(segment_record_received(s, 1, 2));
         for (unsigned i = 0; i < 1000; i++)
-                ck_assert(!segment_record_sent(s, 1, 5000 + i, NULL, NULL));
+                ck_assert(!segment_record_sent(s, 1, 5000 + i, nullptr, nullptr));
         ck_assert(segment_same(s, 1, 2));
 }
 

@@ -11,7 +11,7 @@
 #include "speaker/layer2/shared/candidate_list.h"
 #include "test/lib/unit.h"
 
-/* Builds a list from text such as "n1 n2:eth0,eth1". Interns the list in @table unless that is NULL. */
+/* Builds a list from text such as "n1 n2:eth0,eth1". Interns the list in @table unless that is nullptr. */
 static struct candidate_list *list_of(struct candidate_list_table *table, const char *text)
 {
         struct candidate_list_entry entries[8] = { 0 };
@@ -20,14 +20,14 @@ static struct candidate_list *list_of(struct candidate_list_table *table, const 
         struct candidate_list *l;
         size_t n = 0;
 
-        for (char *one = strtok_r(copy, " ", &save); one; one = strtok_r(NULL, " ", &save), n++) {
+        for (char *one = strtok_r(copy, " ", &save); one; one = strtok_r(nullptr, " ", &save), n++) {
                 char *interfaces = strchr(one, ':');
 
                 entries[n] = (struct candidate_list_entry){ .node = one, .interfaces = names[n] };
                 if (!interfaces)
                         continue;
                 *interfaces++ = '\0';
-                for (char *i = strtok_r(interfaces, ",", &more); i; i = strtok_r(NULL, ",", &more))
+                for (char *i = strtok_r(interfaces, ",", &more); i; i = strtok_r(nullptr, ",", &more))
                         names[n][entries[n].n_interfaces++] = i;
         }
         l = candidate_list_get(table, entries, n);
@@ -54,7 +54,7 @@ TEST(equal_lists_are_interned, .rows = ARRAY_LEN(differences))
         struct candidate_list *a = list_of(&table, differences[_i].one),
                               *b = list_of(&table, differences[_i].other);
         struct candidate_list *again = list_of(&table, differences[_i].one),
-                              *apart = list_of(NULL, differences[_i].one);
+                              *apart = list_of(nullptr, differences[_i].one);
 
         ck_assert_ptr_eq(a, again);
         ck_assert_ptr_ne(a, b);
@@ -71,7 +71,7 @@ TEST(equal_lists_are_interned, .rows = ARRAY_LEN(differences))
 
 TEST(empty_list_is_null)
 {
-        struct candidate_list *l = candidate_list_get(NULL, NULL, 0);
+        struct candidate_list *l = candidate_list_get(nullptr, nullptr, 0);
 
         ck_assert_ptr_null(l);
         ck_assert_uint_eq(candidate_list_count(l), 0);
@@ -104,7 +104,7 @@ static void consumer_thread(void *arg)
         _Atomic(struct candidate_list *) *box = arg;
 
         for (unsigned n = 0; n < 2000;) {
-                struct candidate_list *l = atomic_exchange_explicit(box, NULL, memory_order_acquire);
+                struct candidate_list *l = atomic_exchange_explicit(box, nullptr, memory_order_acquire);
 
                 if (!l) {
                         (void)sched_yield();
@@ -119,20 +119,20 @@ static void consumer_thread(void *arg)
 
 TEST(lists_are_shared_between_threads)
 {
-        _Atomic(struct candidate_list *) box = NULL;
+        _Atomic(struct candidate_list *) box = nullptr;
         struct candidate_list_table table = { 0 };
         uv_thread_t thread;
         char name[16];
 
         ck_assert_int_eq(uv_thread_create(&thread, consumer_thread, &box), 0);
         for (unsigned i = 0; i < 2000; i++) {
-                struct candidate_list *l, *none = NULL;
+                struct candidate_list *l, *none = nullptr;
 
                 (void)snprintf(name, sizeof(name), "n%u n2", i % 50);
                 l = list_of(&table, name);
                 while (!atomic_compare_exchange_weak_explicit(
                         &box, &none, l, memory_order_release, memory_order_relaxed)) {
-                        none = NULL;
+                        none = nullptr;
                         (void)sched_yield();
                 }
         }

@@ -44,7 +44,7 @@ static const struct {
 
 TEST(adding_twice_merges_interfaces, .rows = ARRAY_LEN(merge_cases))
 {
-        CLEANUP(desired_freep) struct desired *d = NULL;
+        CLEANUP(desired_freep) struct desired *d = nullptr;
         const struct desired_vip *v;
         struct ip ip = literal_ip("192.0.2.1");
         char got[64] = "";
@@ -69,7 +69,7 @@ TEST(adding_twice_merges_interfaces, .rows = ARRAY_LEN(merge_cases))
 
 TEST(finds_exactly_the_added_vips)
 {
-        CLEANUP(desired_freep) struct desired *d = NULL;
+        CLEANUP(desired_freep) struct desired *d = nullptr;
         struct rng rng = { 3 };
 
         d = desired_new(10); /* Far more VIPs than this are added. */
@@ -78,7 +78,7 @@ TEST(finds_exactly_the_added_vips)
                 uint64_t v = rng_below(&rng, 4000) * 2;
 
                 memcpy(ip.b, &v, 4);
-                desired_add(d, &ip, NULL, 0);
+                desired_add(d, &ip, nullptr, 0);
         }
         desired_seal(d);
         for (size_t i = 0; i < d->n; i++) {
@@ -94,27 +94,27 @@ TEST(finds_exactly_the_added_vips)
 
 TEST(empty_set_finds_nothing)
 {
-        CLEANUP(desired_freep) struct desired *d = NULL;
+        CLEANUP(desired_freep) struct desired *d = nullptr;
         struct ip ip = literal_ip("192.0.2.1");
 
         d = desired_new(0);
         desired_seal(d);
         ck_assert_uint_eq(d->n, 0);
         ck_assert_ptr_null(desired_find(d, &ip));
-        ck_assert_ptr_null(desired_free(NULL));
+        ck_assert_ptr_null(desired_free(nullptr));
 }
 
 static uint64_t digest_of(const char *first, const char *second, const char *interfaces,
         struct candidate_list_entry entry, bool probe_first)
 {
-        CLEANUP(desired_freep) struct desired *d = NULL;
+        CLEANUP(desired_freep) struct desired *d = nullptr;
         struct ip ip = literal_ip("192.0.2.1");
         struct candidate_list *list;
 
         d = desired_new(1);
         add(d, first, interfaces);
         add(d, second, interfaces);
-        list = candidate_list_get(NULL, &entry, 1);
+        list = candidate_list_get(nullptr, &entry, 1);
         desired_set_candidates(d, &ip, list);
         desired_seal(d);
         d->vips[0].probe_first = probe_first;
@@ -140,7 +140,7 @@ TEST(digest_changes_with_any_difference)
 
 TEST(digest_covers_flags_and_port, .rows = 3)
 {
-        CLEANUP(desired_freep) struct desired *d = NULL;
+        CLEANUP(desired_freep) struct desired *d = nullptr;
         struct desired_vip v = { .ip = literal_ip("192.0.2.1") };
         uint64_t before;
 
@@ -156,7 +156,7 @@ TEST(digest_covers_flags_and_port, .rows = 3)
 
 TEST(names_are_copied)
 {
-        CLEANUP(desired_freep) struct desired *d = NULL;
+        CLEANUP(desired_freep) struct desired *d = nullptr;
         char name[] = "eth0";
         const char *names[] = { name };
         struct ip ip = literal_ip("192.0.2.1");

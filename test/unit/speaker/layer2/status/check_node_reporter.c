@@ -55,7 +55,7 @@ static void fixture_init(struct fixture *r, bool memberlist)
 static void fixture_fini(struct fixture *r)
 {
         l2report_close(r->reporter, on_closed, r);
-        node_reporter_close(r->writer, NULL, NULL);
+        node_reporter_close(r->writer, nullptr, nullptr);
         (void)uv_run(&r->loop, UV_RUN_DEFAULT);
         ck_assert(r->closed);
         ck_assert_int_eq(uv_loop_close(&r->loop), 0);
@@ -182,7 +182,7 @@ TEST(conflict_has_the_time_of_a_stepped_clock, .rows = 2)
                 ck_assert_uint_eq(r.n_reports, n_reports);
         }
         ck_assert_int_eq(nodereport_decode(&got, a, r.text), 0);
-        ck_assert_int_le(llabs(got.blocked[0].since_s - time(NULL)), 5);
+        ck_assert_int_le(llabs(got.blocked[0].since_s - time(nullptr)), 5);
         fixture_fini(&r);
 }
 
@@ -198,7 +198,7 @@ TEST(reports_since_and_until_when_the_failover_is_slower)
         send_event(&r, (struct dataplane_event){ .type = DATAPLANE_NODE_STATUS, .node_status = &self });
         run_until_idle(&r);
         ck_assert_int_eq(nodereport_decode(&got, a, r.text), 0);
-        ck_assert_int_le(llabs(got.slow_since_s - time(NULL)), 5);
+        ck_assert_int_le(llabs(got.slow_since_s - time(nullptr)), 5);
         ck_assert_int_eq(got.slow_until_s - got.slow_since_s, 100);
         fixture_fini(&r);
 }
@@ -248,7 +248,7 @@ TEST(reports_the_last_moves)
                 .type = FAILOVER_EVENT_ACQUIRED, .ip = { IP_V4, { 192, 0, 2, 0 } }, .node = from
         };
         const struct dataplane_event ev = { .type = DATAPLANE_FAILOVER, .failover = &move };
-        int64_t start_s = (int64_t)time(NULL);
+        int64_t start_s = (int64_t)time(nullptr);
         struct nodereport got;
         struct fixture r;
 
@@ -264,7 +264,7 @@ TEST(reports_the_last_moves)
         for (int i = 0; i < NODEREPORT_MOVES_MAX; i++)
                 send_event(&r, ev);
         from[0] = '?'; /* The reporter must have copied the name. */
-        move.node = NULL;
+        move.node = nullptr;
         move.type = FAILOVER_EVENT_MOVED;
         move.move = FAILOVER_MOVE_PREFERRED;
         send_event(&r, ev);
@@ -273,7 +273,7 @@ TEST(reports_the_last_moves)
         ck_assert_int_eq(nodereport_decode(&got, a, r.text), 0);
         ck_assert_uint_eq(got.n_moves, NODEREPORT_MOVES_MAX);
         ck_assert(ip_equal(&got.moves[0].ip, &move.ip));
-        ck_assert(got.moves[0].at_s >= start_s && got.moves[0].at_s <= (int64_t)time(NULL));
+        ck_assert(got.moves[0].at_s >= start_s && got.moves[0].at_s <= (int64_t)time(nullptr));
         ck_assert_str_eq(got.moves[0].from, "");
         ck_assert_str_eq(got.moves[0].cause, "preferred");
         ck_assert_str_eq(got.moves[1].from, "n2");
@@ -388,7 +388,8 @@ static size_t count_in_log(int log_fd, const char *wanted)
 static struct series *kernel_answers(struct metrics *reg)
 {
         return metrics_series(
-                metrics_family(reg, METRIC_GAUGE, "metallb_layer2_kernel_answers", "", NULL, NULL, 0), NULL);
+                metrics_family(reg, METRIC_GAUGE, "metallb_layer2_kernel_answers", "", nullptr, nullptr, 0),
+                nullptr);
 }
 
 /* Puts Service addresses on kube-ipvs0, as kube-proxy does in IPVS mode. */
@@ -410,8 +411,8 @@ TEST(detects_kernel_arp_replies)
 
         ck_assert(log_fd >= 0 && unlink(path) == 0);
         log_set_fd(log_fd);
-        ck_assert_int_eq(ip_prefix_parse(&lan, "192.0.2.0/24", NULL), 0);
-        ck_assert_int_eq(ip_prefix_parse(&containers, "172.17.0.0/16", NULL), 0);
+        ck_assert_int_eq(ip_prefix_parse(&lan, "192.0.2.0/24", nullptr), 0);
+        ck_assert_int_eq(ip_prefix_parse(&containers, "172.17.0.0/16", nullptr), 0);
         if (!lan_new())
                 return;
         lan_veth("a0", "b0", 0);
@@ -485,7 +486,7 @@ TEST(ip_that_may_be_floating_is_reported_only_for_ipvs, .rows = ARRAY_LEN(floati
 
         if (!lan_new())
                 return;
-        ck_assert_int_eq(ip_prefix_parse(&subnet, floating_cases[_i].subnet, NULL), 0);
+        ck_assert_int_eq(ip_prefix_parse(&subnet, floating_cases[_i].subnet, nullptr), 0);
         log_fd = mkstemp(path);
         ck_assert(log_fd >= 0 && unlink(path) == 0);
         log_set_fd(log_fd);

@@ -81,7 +81,7 @@ TEST(logs_expected_messages, .rows = ARRAY_LEN(scripts))
         ck_assert_int_eq(pipe2(pipe, O_NONBLOCK | O_CLOEXEC), 0);
         ck_assert_int_eq(log_set_level("debug"), 0);
         log_set_fd(pipe[1]);
-        announcements_init(&shared, "n1", NULL, reg);
+        announcements_init(&shared, "n1", nullptr, reg);
         service_events_init(&r, &shared, reg);
         view_script_init(&w,
                 &(struct view_script_conf){
@@ -97,8 +97,8 @@ TEST(logs_expected_messages, .rows = ARRAY_LEN(scripts))
                 ck_assert(view_script_batch(&w, SIZE_MAX, on_change, &r));
                 n = read(pipe[0], text, sizeof(text) - 1);
                 text[n > 0 ? n : 0] = '\0';
-                ck_assert_msg((strstr(text, line + 2) != NULL) == (line[0] == '>'), "%s: not \"%s\" but %s",
-                        scripts[_i].name, line, text);
+                ck_assert_msg((strstr(text, line + 2) != nullptr) == (line[0] == '>'),
+                        "%s: not \"%s\" but %s", scripts[_i].name, line, text);
         }
         view_script_fini(&w);
         metrics_free(reg);

@@ -34,7 +34,7 @@ static const struct {
         const char *const addrs[6]; /* Pairs of interface name and address. */
         const char *want;
 } addr_cases[] = {
-        { "none", { NULL }, "" },
+        { "none", { nullptr }, "" },
         { "kube-proxy's", { "kube-ipvs0", "192.0.2.1", "kube-ipvs0", "192.0.2.2" },
                 "192.0.2.1 kube-ipvs0, 192.0.2.2 kube-ipvs0, " },
         { "by hand", { "eth1.4000", "192.0.2.1" }, "192.0.2.1 eth1.4000, " },

@@ -261,7 +261,7 @@ static void start(struct view_script *w, uint32_t grace_ms)
                         .node = "n1", .lb_class = "", .grace_ms = grace_ms, .members = &members });
 }
 
-/* Executes at most @n lines, up to the first NULL. A line "> CHANGES" expects these changes. */
+/* Executes at most @n lines, up to the first nullptr. A line "> CHANGES" expects these changes. */
 static void run_script(struct view_script *w, const char *const *lines, size_t n, const char *name)
 {
         for (size_t i = 0; i < n && lines[i]; i++) {
@@ -467,7 +467,7 @@ TEST(only_reachable_node_is_always_a_candidate)
                                         .lb_class = "",
                                         .members = &all_alive,
                                         .use_candidate_lists = true,
-                                        .reachability = use_reachability ? only_n3 : NULL });
+                                        .reachability = use_reachability ? only_n3 : nullptr });
                         for (unsigned k = 1; k <= 2 * CANDIDATE_LIST_MAX; k++) {
                                 (void)snprintf(line, sizeof(line), "node n%u", k);
                                 view_script_exec(&w, line, "");
@@ -704,7 +704,7 @@ static void random_line(struct rng *rng, struct view_script *w, char *line, size
         static const char *const ranges[] = { "192.168.1.0/24", "10.4.11.0/24,2001:db8::/64",
                 "192.168.0.0/16,2001:db8::/64", "nonsense" };
         unsigned n = (unsigned)rng_below(rng, 6), m = (unsigned)rng_below(rng, 3);
-        const struct view_script_object *victim = w->n > 0 ? &w->objects[rng_below(rng, w->n)] : NULL;
+        const struct view_script_object *victim = w->n > 0 ? &w->objects[rng_below(rng, w->n)] : nullptr;
         static const char *const removals[] = { "svc-", "slice-", "node-", "pool-", "ad-" };
 
         switch (rng_below(rng, 7)) {
@@ -760,7 +760,7 @@ static void compare_with_fresh(struct view_script *w, struct rng *rng, const cha
                 order[k] = i;
         }
         for (size_t i = 0; i < w->n; i++)
-                view_script_update(&f, w->objects[order[i]].kind, NULL, w->objects[order[i]].o);
+                view_script_update(&f, w->objects[order[i]].kind, nullptr, w->objects[order[i]].o);
         view_script_run(&f);
         view_script_format_desired(w->view, got);
         view_script_format_desired(f.view, want);
@@ -812,7 +812,7 @@ TEST(desired_set_change_is_flagged, .rows = 4)
                         .members = &all_alive,
                         .use_candidate_lists = _i % 2 > 0 });
         for (unsigned step = 0; step < 3000; step++) {
-                CLEANUP(desired_freep) struct desired *d = NULL;
+                CLEANUP(desired_freep) struct desired *d = nullptr;
 
                 random_line(&rng, &w, line, sizeof(line));
                 if (rng_below(&rng, 6) == 0)

@@ -12,62 +12,62 @@
 
 static const struct {
         const char *name;
-        const char *only; /* The only allowed interface; NULL allows all interfaces. */
+        const char *only; /* The only allowed interface; nullptr allows all interfaces. */
         struct {
                 uint64_t at_ms;
                 /* All interfaces, each as NAME=STATE. The suffix "/net" puts the interface on the VIP's
-                 * subnet, "/vrf" puts it in a VRF, and "/was-OLD" gives its previous name. NULL means that
+                 * subnet, "/vrf" puts it in a VRF, and "/was-OLD" gives its previous name. nullptr means that
                  * only time passes. */
                 const char *links;
                 const char *want;
         } steps[9];
 } cases[] = {
-        { "a cable is pulled and plugged", NULL,
+        { "a cable is pulled and plugged", nullptr,
                 { { 0, "eth0=heard", "heard" }, { 10, "eth0=carrier", "unknown" },
-                        { DEBOUNCE + 9, NULL, "unknown" }, { DEBOUNCE + 10, NULL, "carrier" },
+                        { DEBOUNCE + 9, nullptr, "unknown" }, { DEBOUNCE + 10, nullptr, "carrier" },
                         { 9000, "eth0=heard", "heard" } } },
-        { "a flap, again and again", NULL,
+        { "a flap, again and again", nullptr,
                 { { 0, "eth0=heard", "heard" }, { 10, "eth0=carrier", "unknown" },
                         { 2000, "eth0=heard", "heard" }, { 2010, "eth0=carrier", "unknown" },
-                        { DEBOUNCE + 10, NULL, "unknown" }, { DEBOUNCE + 2010, NULL, "carrier" } } },
-        { "other news do not begin the wait anew", NULL,
+                        { DEBOUNCE + 10, nullptr, "unknown" }, { DEBOUNCE + 2010, nullptr, "carrier" } } },
+        { "other news do not begin the wait anew", nullptr,
                 { { 0, "eth0=carrier", "unknown" }, { 2000, "eth0=carrier eth1=carrier", "unknown" },
-                        { DEBOUNCE - 1, NULL, "unknown" }, { DEBOUNCE + 2000, NULL, "carrier" } } },
+                        { DEBOUNCE - 1, nullptr, "unknown" }, { DEBOUNCE + 2000, nullptr, "carrier" } } },
         { "the socket is on its way, then refused, then there", "eth0",
                 { { 0, "eth0=unknown", "unknown" }, { 90000, "eth0=unknown eth1=heard", "unknown" },
-                        { 90010, "eth0=socket", "unknown" }, { 90010 + DEBOUNCE, NULL, "socket" },
+                        { 90010, "eth0=socket", "unknown" }, { 90010 + DEBOUNCE, nullptr, "socket" },
                         { 99000, "eth0=heard", "heard" } } },
         { "one that never was is missing at once, one that goes a little later", "eth7",
                 { { 0, "eth0=heard", "link" }, { 10, "eth7=heard", "heard" }, { 20, "eth0=heard", "unknown" },
-                        { 20 + DEBOUNCE, NULL, "link" } } },
-        { "a network of containers is no substitute", NULL,
+                        { 20 + DEBOUNCE, nullptr, "link" } } },
+        { "a network of containers is no substitute", nullptr,
                 { { 0, "eth0=heard/net br-1=heard", "heard" },
                         { 10, "eth0=carrier/net br-1=heard", "unknown" },
                         /* The operating system has removed the interface's address. */
-                        { 2000, "eth0=carrier br-1=heard", "unknown" }, { DEBOUNCE + 10, NULL, "carrier" },
-                        { 9000, "br-1=heard", "unknown" }, { 9000 + DEBOUNCE, NULL, "link" },
+                        { 2000, "eth0=carrier br-1=heard", "unknown" }, { DEBOUNCE + 10, nullptr, "carrier" },
+                        { 9000, "br-1=heard", "unknown" }, { 9000 + DEBOUNCE, nullptr, "link" },
                         { 20000, "lan0=heard/net br-1=heard", "heard" } } },
-        { "one that is gone for good, whatever else comes and goes", NULL,
+        { "one that is gone for good, whatever else comes and goes", nullptr,
                 { { 0, "eth0=heard/net br-1=heard", "heard" }, { 10, "br-1=heard", "unknown" },
-                        { 200000, "br-1=heard br-2=heard", "link" }, { 9 + RETAIN, NULL, "link" },
-                        { 10 + RETAIN, NULL, "heard" }, { 20 + RETAIN, "br-1=heard", "heard" } } },
-        { "one that lost its carrier for good is there", NULL,
+                        { 200000, "br-1=heard br-2=heard", "link" }, { 9 + RETAIN, nullptr, "link" },
+                        { 10 + RETAIN, nullptr, "heard" }, { 20 + RETAIN, "br-1=heard", "heard" } } },
+        { "one that lost its carrier for good is there", nullptr,
                 { { 0, "eth0=heard/net br-1=heard", "heard" }, { 10, "eth0=carrier br-1=heard", "unknown" },
-                        { 20 + RETAIN, NULL, "carrier" },
+                        { 20 + RETAIN, nullptr, "carrier" },
                         { 30 + RETAIN, "eth0=carrier br-1=heard", "carrier" } } },
-        { "one that has a new name took its subnet along, and may lose it", NULL,
+        { "one that has a new name took its subnet along, and may lose it", nullptr,
                 { { 0, "eth0=heard/net br-1=heard", "heard" },
                         { 10, "lan0=heard/net/was-eth0 br-1=heard", "heard" },
                         { 20, "lan0=heard/was-eth0 br-1=heard", "heard" },
-                        { 20 + DEBOUNCE, NULL, "heard" } } },
+                        { 20 + DEBOUNCE, nullptr, "heard" } } },
         { "one that is named has another name", "eth0",
                 { { 0, "eth0=heard/net", "heard" }, { 10, "lan0=heard/net/was-eth0", "unknown" },
-                        { 10 + DEBOUNCE, NULL, "link" } } },
-        { "nobody is on its subnet: any will do", NULL, { { 0, "eth0=carrier eth1=heard", "heard" } } },
-        { "a tunnel of the Pod network is no substitute", NULL,
-                { { 0, "eth0=carrier vxlan.calico=heard", "unknown" }, { DEBOUNCE, NULL, "carrier" } } },
+                        { 10 + DEBOUNCE, nullptr, "link" } } },
+        { "nobody is on its subnet: any will do", nullptr, { { 0, "eth0=carrier eth1=heard", "heard" } } },
+        { "a tunnel of the Pod network is no substitute", nullptr,
+                { { 0, "eth0=carrier vxlan.calico=heard", "unknown" }, { DEBOUNCE, nullptr, "carrier" } } },
         { "a tunnel that is named", "vxlan.calico", { { 0, "eth0=carrier vxlan.calico=heard", "heard" } } },
-        { "a VRF is not used unless it is named", NULL, { { 0, "red0=heard/net/vrf", "link" } } },
+        { "a VRF is not used unless it is named", nullptr, { { 0, "red0=heard/net/vrf", "link" } } },
         { "a VRF that is named", "red0", { { 0, "red0=heard/net/vrf", "heard" } } },
 };
 
@@ -96,9 +96,9 @@ static size_t parse_links(const char *spec, struct link_state_iface links[static
                 (void)snprintf(word, sizeof(word), "%.*s", len, p);
                 was = strstr(word, "/was-");
                 links[n] = (struct link_state_iface){ .arp = parse_state(word + name + 1),
-                        .in_vrf = strstr(word, "/vrf") != NULL,
+                        .in_vrf = strstr(word, "/vrf") != nullptr,
                         .subnets = &net,
-                        .n_subnets = strstr(word, "/net") != NULL };
+                        .n_subnets = strstr(word, "/net") != nullptr };
                 (void)snprintf(links[n].name, sizeof(links[n].name), "%.*s", name, word);
                 links[n].index = (unsigned)fnv_text(FNV_BASIS, was ? was + strlen("/was-") : links[n].name);
                 p += len + (p[len] == ' ');
@@ -111,7 +111,7 @@ TEST(state_follows_interface_changes, .rows = ARRAY_LEN(cases))
         const char *const *only = &cases[_i].only;
         struct link_health t = { .n = 0 };
 
-        ck_assert_int_eq(link_health_state(&t, &vip, only, *only != NULL), LINK_STATE_USABLE);
+        ck_assert_int_eq(link_health_state(&t, &vip, only, *only != nullptr), LINK_STATE_USABLE);
         ck_assert_uint_eq(link_health_deadline(&t), UINT64_MAX);
         for (size_t i = 0; cases[_i].steps[i].want; i++) {
                 const char *spec = cases[_i].steps[i].links;
@@ -123,7 +123,7 @@ TEST(state_follows_interface_changes, .rows = ARRAY_LEN(cases))
                         link_health_set(&t, links, parse_links(spec, links), now);
                 else
                         (void)link_health_tick(&t, now);
-                got = link_health_state(&t, &vip, only, *only != NULL);
+                got = link_health_state(&t, &vip, only, *only != nullptr);
                 ck_assert_msg(got == parse_state(cases[_i].steps[i].want), "%s: step %zu: %d", cases[_i].name,
                         i, got);
                 ck_assert_uint_gt(link_health_deadline(&t), now);
@@ -165,7 +165,7 @@ TEST(two_interfaces_may_have_the_same_name)
         link_health_set(&health, &before, 1, 0);
         link_health_set(&health, after, ARRAY_LEN(after), 10);
         ck_assert(link_health_tick(&health, 10 + DEBOUNCE));
-        ck_assert_int_eq(link_health_state(&health, &ip, NULL, 0), LINK_STATE_NO_CARRIER);
+        ck_assert_int_eq(link_health_state(&health, &ip, nullptr, 0), LINK_STATE_NO_CARRIER);
         link_health_fini(&health);
 }
 

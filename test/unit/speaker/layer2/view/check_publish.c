@@ -21,14 +21,14 @@ static const struct {
 
 TEST(full_set_replaces_queued_sets, .rows = ARRAY_LEN(queues))
 {
-        CLEANUP(desired_freep) struct desired *first = NULL;
+        CLEANUP(desired_freep) struct desired *first = nullptr;
         CLEANUP(buf_fini) struct buf got = BUF_INIT;
 
         for (uint8_t i = 0; queues[_i].published[i]; i++) {
-                struct desired *d = NULL;
+                struct desired *d = nullptr;
 
                 d = desired_new(1);
-                desired_add(d, &(struct ip){ IP_V4, { i } }, NULL, 0);
+                desired_add(d, &(struct ip){ IP_V4, { i } }, nullptr, 0);
                 d->is_partial = queues[_i].published[i] == 'p';
                 first = desired_queue(first, d);
         }
@@ -56,7 +56,7 @@ TEST(partial_sets_add_up_to_full_set, .rows = 2)
 {
         static const struct members all_alive;
         static struct view_script w;
-        CLEANUP(desired_freep) struct desired *have = NULL;
+        CLEANUP(desired_freep) struct desired *have = nullptr;
         const struct view_script_conf conf = { .node = "n1",
                 .lb_class = "",
                 .members = &all_alive,
@@ -74,8 +74,8 @@ TEST(partial_sets_add_up_to_full_set, .rows = 2)
                 "ad b {\"interfaces\":[\"eth1\"],\"serviceSelectors\":[{\"matchLabels\":{\"lan\":\"b\"}}]}",
                 "");
         for (unsigned step = 0; step < 3000; step++) {
-                CLEANUP(desired_freep) struct desired *full = NULL, *diff = NULL;
-                struct desired *d = NULL;
+                CLEANUP(desired_freep) struct desired *full = nullptr, *diff = nullptr;
+                struct desired *d = nullptr;
 
                 put_service(&w, &rng, step % SERVICES);
                 view_script_run(&w);
@@ -85,7 +85,7 @@ TEST(partial_sets_add_up_to_full_set, .rows = 2)
                         ck_assert(!d->is_partial || d->n <= 2);
                         n_partial += d->is_partial;
                         n_full += !d->is_partial;
-                        desired_sets_apply(&have, d, NULL, 0);
+                        desired_sets_apply(&have, d, nullptr, 0);
                 }
                 full = l2view_desired(w.view);
                 diff = desired_sets_diff(have, full);
@@ -109,7 +109,7 @@ static const struct {
 
 static bool reports_ineligible(struct view_script *w, const char *line)
 {
-        CLEANUP(desired_freep) struct desired *next = NULL, *full = NULL;
+        CLEANUP(desired_freep) struct desired *next = nullptr, *full = nullptr;
 
         view_script_exec(w, line, "");
         view_script_run(w);
@@ -163,10 +163,10 @@ static void put_services(struct view_script *w, unsigned n)
         }
 }
 
-/* Executes @line and returns the set that is published because of it; NULL if there is none. */
+/* Executes @line and returns the set that is published because of it; nullptr if there is none. */
 static struct desired *published_after(struct view_script *w, const char *line)
 {
-        struct desired *d = NULL;
+        struct desired *d = nullptr;
 
         view_script_exec(w, line, "");
         if (view_script_is_dirty(w))
@@ -231,7 +231,7 @@ TEST(candidates_carry_their_scores)
         put_services(&w, 1);
         view_script_exec(&w, "node n2 l:a=b", "");
         for (int weight = 10; weight <= 20; weight += 10) { /* The second weight changes only the score. */
-                CLEANUP(desired_freep) struct desired *d = NULL;
+                CLEANUP(desired_freep) struct desired *d = nullptr;
 
                 (void)snprintf(line, sizeof(line),
                         "ad a {\"preferredNodeSelectors\":[{\"weight\":%d,\"preference\":{\"matchLabels\":{\"a\":\"b\"}}}]}",
@@ -247,7 +247,7 @@ TEST(candidates_carry_their_scores)
 
 TEST(only_published_vips_keep_a_list_of_twelve)
 {
-        CLEANUP(desired_freep) struct desired *d = NULL;
+        CLEANUP(desired_freep) struct desired *d = nullptr;
         static struct view_script w;
         char line[32];
 
@@ -269,9 +269,9 @@ TEST(only_published_vips_keep_a_list_of_twelve)
  * down. */
 TEST(failover_follows_partial_sets, .rows = 10)
 {
-        static const char *const orders[] = { NULL, "n0,n1,n2", "n1,n2,n0", "n2,n0,n1", "n0,n2,n1" };
+        static const char *const orders[] = { nullptr, "n0,n1,n2", "n1,n2,n0", "n2,n0,n1", "n0,n2,n1" };
         static struct failover_fixture w;
-        const char *order[VIPS] = { NULL };
+        const char *order[VIPS] = { nullptr };
         struct rng rng = { (uint64_t)_i };
         char ip[32];
 
@@ -311,23 +311,23 @@ static const struct {
         const char *lines[4], *nodes;
 } placements[] = {
         { { "slice a a n2=ready" }, "n2" },
-        { { "slice a a n1=ready n2=ready" }, NULL },
-        { { "slice a a n1=ready n2=ready n3=ready" }, NULL },
+        { { "slice a a n1=ready n2=ready" }, nullptr },
+        { { "slice a a n1=ready n2=ready n3=ready" }, nullptr },
         { { "slice a a n1=ready n2=ready", "slice a2 a n2=ready" }, "n2" },
         { { "slice a a n1=ready n1=ready n1=ready n2=ready n3=ready" }, "n1" },
-        { { "slice a a n1=ready n2=ready n3=ready n3=ready" }, NULL },
+        { { "slice a a n1=ready n2=ready n3=ready n3=ready" }, nullptr },
         { { "slice a a n1=ready n2=no n2=no" }, "n1" },
         { { "slice a a n1=ready n2=serving n2=serving" }, "n1" },
         { { "slice a a n1=serving n2=serving n2=serving" }, "n2" },
-        { { "slice a a n1=serving n2=serving" }, NULL },
+        { { "slice a a n1=serving n2=serving" }, nullptr },
         { { "slice a a n1=ready n2=ready", "svc a 192.168.1.200 affinity port=80" }, "n1 n2" },
-        { { "slice a a n1=ready", "svc a 192.168.1.200 local port=80" }, NULL },
-        { { "slice a a n1=ready", "slice b b n1=ready n2=ready", "svc b 192.168.1.200 port=443" }, NULL },
+        { { "slice a a n1=ready", "svc a 192.168.1.200 local port=80" }, nullptr },
+        { { "slice a a n1=ready", "slice b b n1=ready n2=ready", "svc b 192.168.1.200 port=443" }, nullptr },
 };
 
 TEST(nodes_whose_local_pods_may_get_a_whole_burst_are_marked, .rows = ARRAY_LEN(placements))
 {
-        CLEANUP(desired_freep) struct desired *d = NULL;
+        CLEANUP(desired_freep) struct desired *d = nullptr;
         static struct view_script w;
 
         start_view(&w, true);
@@ -352,7 +352,7 @@ TEST(nodes_whose_local_pods_may_get_a_whole_burst_are_marked, .rows = ARRAY_LEN(
 
 TEST(share_of_local_pods_is_published)
 {
-        CLEANUP(desired_freep) struct desired *d = NULL;
+        CLEANUP(desired_freep) struct desired *d = nullptr;
         static struct view_script w;
 
         start_view(&w, true);
@@ -379,7 +379,7 @@ TEST(comparable_service_is_preferred)
                 { "svc a 192.168.1.200 port=80", 80, true, true },
                 { "svc b 192.168.1.200 local port=21", -1, false, false } };
         static struct view_script w;
-        struct desired *d = NULL;
+        struct desired *d = nullptr;
         uint16_t digest = 0;
 
         start_view(&w, true);
@@ -471,11 +471,13 @@ static const struct {
         { true,
                 { { NEW_SERVICE, "probe[]" }, { "svc a -", "none" }, { NEW_SERVICE, "probe[]" },
                         { "ad- a", "none" } } },
-        { true, { { "node n1 unavailable", NULL }, { NEW_SERVICE, "unchanged" }, { "node n1", "probe[]" } } },
         { true,
-                { { "node n2 unavailable", NULL }, { "slice a a n2=ready", NULL },
+                { { "node n1 unavailable", nullptr }, { NEW_SERVICE, "unchanged" },
+                        { "node n1", "probe[]" } } },
+        { true,
+                { { "node n2 unavailable", nullptr }, { "slice a a n2=ready", nullptr },
                         { NEW_SERVICE " local", "unchanged" } } },
-        { true, { { "take 192.168.1.200", NULL }, { NEW_SERVICE, "unchanged" } } },
+        { true, { { "take 192.168.1.200", nullptr }, { NEW_SERVICE, "unchanged" } } },
         { true, { { "svc a 172.16.0.1", "unchanged" } } },
         { false, { { NEW_SERVICE, "unchanged" } } },
 };
@@ -514,7 +516,7 @@ TEST(port_of_a_probed_vip_is_published, .rows = 2)
 {
         static const struct members all_alive;
         static struct view_script w;
-        CLEANUP(desired_freep) struct desired *before = NULL, *after = NULL;
+        CLEANUP(desired_freep) struct desired *before = nullptr, *after = nullptr;
 
         w = (struct view_script){ .manual_activation = true };
         view_script_init(&w,
@@ -548,7 +550,7 @@ TEST(conflict_of_a_probed_vip_is_forgotten_with_the_first_endpoint)
                         .node = "n1", .lb_class = "", .members = &all_alive, .probe_new_vips = true });
         view_script_exec(&w, "basic", "");
         (void)desired_free(published_after(&w, NEW_SERVICE));
-        l2view_set_inactive(w.view, &ip, NULL, true);
+        l2view_set_inactive(w.view, &ip, nullptr, true);
         view_script_run(&w);
         l2view_count(w.view, &counts);
         ck_assert_uint_eq(counts.reasons[REASON_NO_ENDPOINTS], 1);

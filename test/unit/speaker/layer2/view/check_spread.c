@@ -22,7 +22,7 @@ static unsigned down; /* Bit i is set if the speaker on node "n<i>" is down. */
 
 static bool is_alive(void *ctx, const char *node)
 {
-        unsigned long i = strtoul(node + 1, NULL, 10);
+        unsigned long i = strtoul(node + 1, nullptr, 10);
 
         (void)ctx;
         return i < 32 ? !(down >> i & 1) : i < 100;
@@ -32,7 +32,7 @@ static bool is_alive(void *ctx, const char *node)
 static bool has_speaker(void *ctx, const char *node)
 {
         (void)ctx;
-        return strtoul(node + 1, NULL, 10) < 100;
+        return strtoul(node + 1, nullptr, 10) < 100;
 }
 
 static const struct members members = { .is_alive = is_alive, .has_speaker = has_speaker };
@@ -112,7 +112,7 @@ static void ignore_change(void *ctx, const struct l2view_change *c)
 
 static void settle(void)
 {
-        ck_assert(view_script_batch(&w, SIZE_MAX, ignore_change, NULL));
+        ck_assert(view_script_batch(&w, SIZE_MAX, ignore_change, nullptr));
 }
 
 static struct ip ip_of(unsigned n, bool v6)
@@ -128,7 +128,7 @@ static unsigned owner(unsigned n, bool v6)
         struct l2view_vip *vip = l2view_find_vip(w.view, &ip);
 
         return vip && vip->chosen != SIZE_MAX
-                ? (unsigned)strtoul(cluster_tables(w.view->cluster)->nodes[vip->chosen].name + 1, NULL, 10)
+                ? (unsigned)strtoul(cluster_tables(w.view->cluster)->nodes[vip->chosen].name + 1, nullptr, 10)
                 : 0;
 }
 
@@ -368,7 +368,7 @@ static void assert_model_agrees(void)
         for (const struct l2view_vip *vip = TAILQ_FIRST(&w.view->vips); vip; vip = TAILQ_NEXT(vip, link)) {
                 struct model_election e;
 
-                if (model_elect(&m, m.arena, model_find_address(&m, &vip->ip), NULL, &e) < 0 ||
+                if (model_elect(&m, m.arena, model_find_address(&m, &vip->ip), nullptr, &e) < 0 ||
                         e.result.chosen != vip->chosen)
                         ck_abort_msg("the model elects another node");
                 for (size_t i = 0; i < candidate_list_count(vip->candidates); i++)

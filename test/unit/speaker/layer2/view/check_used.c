@@ -67,20 +67,20 @@ static const struct {
 TEST(vip_is_used_once_a_speaker_has_announced_it, .rows = ARRAY_LEN(histories))
 {
         run_lines(histories[_i].lines);
-        run_lines((const char *[]){ POD_HERE, NULL });
+        run_lines((const char *[]){ POD_HERE, nullptr });
         ck_assert_msg(is_published_as_used() == histories[_i].was_used, "%s", histories[_i].name);
 }
 
 TEST(host_that_blocks_a_vip_does_not_make_it_used)
 {
-        run_lines((const char *[]){ SERVICE, POD_HERE, NULL });
+        run_lines((const char *[]){ SERVICE, POD_HERE, nullptr });
         l2view_set_inactive(w.view, &(struct ip){ IP_V4, { 192, 168, 1, 200 } }, "n2", true);
         ck_assert(!is_published_as_used());
 }
 
 TEST(saved_vip_is_used_only_by_the_same_service, .rows = 2)
 {
-        run_lines((const char *[]){ SERVICE, POD_HERE, NULL });
+        run_lines((const char *[]){ SERVICE, POD_HERE, nullptr });
         (void)l2view_desired_changed(w.view);
         l2view_set_used(w.view, "default", _i ? "a" : "b", &(struct ip){ IP_V4, { 192, 168, 1, 200 } });
         ck_assert_int_eq(l2view_desired_changed(w.view), _i);
