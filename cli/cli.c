@@ -235,7 +235,7 @@ static bool is_offline(const struct cli_options *o)
 /* Loads the kubeconfig. As a whole, --as, --as-group and --as-uid replace its impersonation settings. */
 static int load_kubeconfig(struct cli_state *cli, struct err *e)
 {
-        CLEANUP(buf_fini) struct buf headers = BUF_INIT;
+        CLEANUP(buf_fini) struct buf headers = {};
         int r = kube_conf_load_as_kubectl(
                 &cli->kube, cli->opts.kubeconfig, cli->opts.context, KUBE_CONF_POD_DIR, e);
 
@@ -294,7 +294,7 @@ static int run_reclaim(struct cli_state *cli, struct cli_output *out, struct mod
 static int dispatch_command(
         struct cli_state *cli, struct cli_output *out, const struct cli_check_probes *probes, struct err *e)
 {
-        struct model m = { 0 };
+        struct model m = {};
         int r;
 
         if (cli->opts.command == CLI_CMD_PLAN)
@@ -405,11 +405,11 @@ static int write_watch_update(struct cli_state *cli, const struct buf *out, bool
  * the first run is fatal, because later errors may be temporary. */
 static int watch(struct cli_state *cli)
 {
-        CLEANUP(buf_fini) struct buf last = BUF_INIT;
+        CLEANUP(buf_fini) struct buf last = {};
         bool is_repeat = false;
 
         for (;; is_repeat = true) {
-                struct buf out = BUF_INIT;
+                struct buf out = {};
                 struct err e = { .whole = &cli->message };
                 int r = run_once(cli, &out, &e);
 
@@ -430,7 +430,7 @@ static int watch(struct cli_state *cli)
 
 static int run_bug_report(struct cli_state *cli)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         const struct bug_report_conf conf = { .kube = &cli->kube,
                 .install_ns = configured_namespace(cli),
                 .ns_hint = cli->opts.ns,
@@ -475,7 +475,7 @@ static int prepare(struct cli_state *cli, struct err *e)
 
 static int run_cluster_command(struct cli_state *cli)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         struct err e = { .whole = &cli->message };
         int r = prepare(cli, &e);
 
@@ -502,7 +502,7 @@ static void complete(struct cli_state *cli, struct buf *out)
         struct fetch_conf conf = { .kube = &cli->kube,
                 .kinds = what == CLI_COMPLETE_NAMESPACES ? KIND(NAMESPACE) : KIND(SERVICE),
                 .timeout_s = COMPLETION_TIMEOUT_S };
-        struct err e = { 0 };
+        struct err e = {};
         int r;
 
         if (what == CLI_COMPLETE_DONE)
@@ -541,9 +541,9 @@ static void print_version(struct buf *out, enum cli_format f)
 
 static int run_local_command(struct cli_state *cli)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         enum cli_command c = cli->opts.version ? CLI_CMD_VERSION : cli->opts.command;
-        struct err e = { 0 };
+        struct err e = {};
         int r = 0;
 
         if (cli->opts.help || c == CLI_CMD_NONE) {
@@ -571,7 +571,7 @@ static int run_program(const char *program, bool in_controller, int argc, char *
                 .in_controller = in_controller,
                 .current = SNAPSHOT_INIT,
                 .to_apply = SNAPSHOT_INIT };
-        struct err e = { 0 };
+        struct err e = {};
         int r;
 
         (void)signal(SIGPIPE, SIG_IGN);

@@ -355,7 +355,7 @@ static int parse_positional(struct cli_options *o, const char *arg, struct err *
 
 static int misplaced_flag_error(const struct cli_options *o, size_t flag, struct err *e)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         if (o->command == CLI_CMD_NONE)
                 return err_set(e, -EINVAL, "--%s requires a command: see --help", flags[flag].name);
@@ -498,7 +498,7 @@ static void add_flags(struct buf *out, unsigned which)
         buf_adds(out, "\nFlags:\n");
         for (size_t i = 0; i < ARRAY_LEN(flags); i++) {
                 char left[64] = "";
-                struct buf name = BUF_INIT;
+                struct buf name = {};
 
                 /* Except for `plan`, -f is only an alias of --from and is not listed. */
                 if (!(flags[i].for_commands & which) ||
@@ -661,7 +661,7 @@ static void complete_format(struct buf *out, enum cli_command c, const char *wor
 static void complete_flag(struct buf *out, enum cli_command c, const char *word)
 {
         for (size_t i = 0; i < ARRAY_LEN(flags); i++) {
-                CLEANUP(buf_fini) struct buf name = BUF_INIT;
+                CLEANUP(buf_fini) struct buf name = {};
 
                 buf_addf(&name, "--%s", flags[i].name);
                 if (flags[i].for_commands & (c == CLI_CMD_NONE ? FOR_CLUSTER_COMMANDS : FOR(c)))

@@ -501,7 +501,7 @@ static int open_components(struct controller *c, struct err *e)
 
 static int run(struct controller *c)
 {
-        struct err e = { 0 };
+        struct err e = {};
         int r = uv_loop_init(&c->loop), closed;
 
         c->metrics = metrics_new();
@@ -526,7 +526,7 @@ static int run(struct controller *c)
 
 static int configure(struct controller *c)
 {
-        CLEANUP(buf_fini) struct buf message = BUF_INIT;
+        CLEANUP(buf_fini) struct buf message = {};
         struct err e = { .whole = &message };
         int r = log_set_level(c->opt.log_level);
 
@@ -560,7 +560,7 @@ static int configure(struct controller *c)
 
 static int usage(const char *message)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
 
         if (message)
                 (void)fprintf(stderr, "%s\n", message);
@@ -573,7 +573,7 @@ int main(int argc, char **argv)
 {
         static struct controller c;
         struct flags_result found;
-        struct err e = { 0 };
+        struct err e = {};
         int status;
 
         alloc_init(log_fatal);

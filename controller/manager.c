@@ -188,7 +188,7 @@ static void apply_subnets(struct manager *mgr)
 static void apply_nodes(struct manager *mgr)
 {
         const struct informer *inf = mgr->resources[NODES].inf;
-        struct collected_ips g = { .n = 0 };
+        struct collected_ips g = {};
         size_t n = 0;
 
         if (inf && informer_is_synced(inf)) {
@@ -714,7 +714,7 @@ static void on_writer_ready(void *ctx)
 static void on_pools_validated(void *ctx)
 {
         struct manager *mgr = ctx;
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
         size_t n;
 
         if (!mgr->conf.confstate || mgr->closer.closing)

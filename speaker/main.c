@@ -228,7 +228,7 @@ static int open_all(struct speaker *s, struct err *e)
 
 static int run(struct speaker *s)
 {
-        struct err e = { 0 };
+        struct err e = {};
         int r = uv_loop_init(&s->loop), closed;
 
         if (r < 0) {
@@ -249,7 +249,7 @@ static int run(struct speaker *s)
 
 static int configure(struct speaker *s)
 {
-        CLEANUP(buf_fini) struct buf message = BUF_INIT;
+        CLEANUP(buf_fini) struct buf message = {};
         struct err e = { .whole = &message };
         int r = log_set_level(s->opt.log_level);
 
@@ -313,7 +313,7 @@ static void raise_open_file_limit(void)
 
 static int usage(const char *error)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
 
         if (error)
                 (void)fprintf(stderr, "%s\n", error);
@@ -326,7 +326,7 @@ int main(int argc, char **argv)
 {
         static struct speaker s;
         struct flags_result found;
-        struct err e = { 0 };
+        struct err e = {};
         int status;
 
         alloc_init(log_fatal);

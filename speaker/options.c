@@ -140,7 +140,7 @@ int speaker_options_parse(struct speaker_options *ret, struct flags_result *ret_
         char *const *argv, char *(*env)(const char *name), struct err *e)
 {
         const struct flag_set set = { .defs = defs, .n_defs = ARRAY_LEN(defs), .env = env };
-        struct speaker_options o = { .port = 0 };
+        struct speaker_options o = {};
         const char *bgp = env ? env("METALLB_BGP_TYPE") : nullptr,
                    *host = env ? env("METALLB_HOST") : nullptr;
         struct flags_result found;

@@ -178,7 +178,7 @@ static int get(struct bug_report *b, const struct buf *path)
 /* The first request. It fails the command if no later request could succeed. */
 static int collect_version(struct bug_report *b, struct err *e)
 {
-        CLEANUP(buf_fini) struct buf path = BUF_INIT;
+        CLEANUP(buf_fini) struct buf path = {};
         CLEANUP(json_deletep) cJSON *json = nullptr;
         int r;
 
@@ -315,7 +315,7 @@ static int request_list(
         struct bug_report *b, const struct bug_report_list *l, const char *plural, const char *ns)
 {
         const struct resource_type *t = snapshot_types[l->kind].api;
-        CLEANUP(buf_fini) struct buf path = BUF_INIT;
+        CLEANUP(buf_fini) struct buf path = {};
         int r;
 
         b->stream = stream_new(STREAM_LIST, OBJECT_MAX, on_object, b);
@@ -450,7 +450,7 @@ static void collect_node_reports(struct bug_report *b)
 /* Returns ERR_DENIED if no log may be read, otherwise 0. */
 static int collect_log(struct bug_report *b, const struct bug_report_pod *p, bool previous)
 {
-        CLEANUP(buf_fini) struct buf path = BUF_INIT;
+        CLEANUP(buf_fini) struct buf path = {};
         size_t start;
         int r;
 

@@ -81,7 +81,7 @@ static void set_string(cJSON *item, const char *text)
 /* Replaces all but the first @keep bytes of a string. */
 static void redact_string(cJSON *item, size_t keep)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
 
         if (!cJSON_IsString(item))
                 return;
@@ -125,9 +125,7 @@ static bool is_certainly_long_flag(const struct redact_arg *a, const struct reda
 /* Keeps the safe flags with their values, and the names of other long flags. */
 static void redact_args(cJSON *args)
 {
-        struct redact_arg previous = {
-                .is_safe = false
-        }; /* Its text is not used, because it may have been replaced. */
+        struct redact_arg previous = {}; /* Its text is not used, because it may have been replaced. */
         cJSON *item;
 
         cJSON_ArrayForEach (item, args) {

@@ -126,7 +126,7 @@ static int check_advertisements(struct check_report *c)
 {
         struct model *m = c->model;
         const struct snapshot_list *l = m->snap->lists;
-        CLEANUP(announced_speakers_fini) struct announced_speakers speakers = { .arena = nullptr };
+        CLEANUP(announced_speakers_fini) struct announced_speakers speakers = {};
         const struct diagnose_l2adv_input input = diagnose_l2adv_input_of(m->snap, &speakers);
         struct diagnose_l2adv_result result;
         const char *kinds = diagnose_advertisement_kinds(m->bgp.is_used);

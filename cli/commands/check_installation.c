@@ -53,7 +53,7 @@ static struct check_rbac_counts check_component_permissions(
 {
         size_t n_rules = check_marks_dead_pods(c) ? CHECK_RBAC_N_RULES : CHECK_RBAC_N_DEFAULT_RULES;
         const struct migration_source from = migration_source_of(c->model);
-        struct check_rbac_counts counts = { 0 };
+        struct check_rbac_counts counts = {};
 
         for (size_t i = 0; i < n_rules; i++) {
                 const char *verbs = missing_verbs(c, probes, i), *impact = check_rbac_rules[i].impact;
@@ -82,7 +82,7 @@ static void check_permissions(struct check_report *c, const struct cli_check_pro
         static const char *const unchecked[2][2] = { { nullptr, "speakers" },
                 { "the controller", "controller and speakers" } };
         const bool has_speakers = !c->model->speakers_disabled;
-        struct check_rbac_counts controller, speaker = { 0 };
+        struct check_rbac_counts controller, speaker = {};
         const char *whom;
 
         if (!probes) {

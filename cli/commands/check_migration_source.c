@@ -88,7 +88,7 @@ struct migration_source migration_source_of(const struct model *m)
 
 bool migration_source_uses_frrk8s(const struct model *m, const struct pod *p)
 {
-        struct migration_source from = { .is_metallb = false };
+        struct migration_source from = {};
 
         if (pods_is_speaker(p))
                 read_pod(&from, m, p);

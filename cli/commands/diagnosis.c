@@ -102,7 +102,7 @@ static void encode_candidates(
 
 static void encode_moves(struct encode_doc *d, const struct model *m, const struct model_claim *c)
 {
-        struct cli_move_list moves = { .n = 0 };
+        struct cli_move_list moves = {};
 
         cli_collect_moves(&moves, m, c);
         encode_open(d, "moves", '[');
@@ -225,7 +225,7 @@ void cli_warn_annotation(struct cli_pool_warnings *w, struct model *m, const str
 void cli_warn_namespaces(struct cli_pool_warnings *w, struct model *m, const struct pool *p)
 {
         const struct pool_namespaces_source source = pool_namespaces_source_of(m->snap);
-        CLEANUP(pool_namespaces_unmatched_fini) struct pool_namespaces_unmatched u = { .selectors = false };
+        CLEANUP(pool_namespaces_unmatched_fini) struct pool_namespaces_unmatched u = {};
         struct diagnose_l2adv_result result = { .ok = true };
 
         if (!snapshot_knows(m->snap, SNAP_NAMESPACE))

@@ -77,7 +77,7 @@ static void read_allocation(
 {
         struct ipam_assignment assignment;
 
-        *ret = (struct cli_plan_allocation){ .n = 0 };
+        *ret = (struct cli_plan_allocation){};
         if (!ipam_get_assignment(c->old_model.ipam, s->key, &assignment))
                 return;
         assert(assignment.n <= ARRAY_LEN(ret->ips));
@@ -289,7 +289,7 @@ static bool is_same(const struct cli_plan_allocation *a, const struct cli_plan_a
 static struct cli_plan_allocation subtract(
         const struct cli_plan_allocation *a, const struct cli_plan_allocation *b)
 {
-        struct cli_plan_allocation s = { .n = 0 };
+        struct cli_plan_allocation s = {};
 
         for (size_t i = 0; i < a->n; i++) {
                 if (has_ip(b, &a->ips[i]))
@@ -471,7 +471,7 @@ static void compare_routes(
 
 static struct cli_pool_warnings lint_pool(struct cli_plan *c, const struct pool *p)
 {
-        struct cli_pool_warnings w = { .n = 0 };
+        struct cli_pool_warnings w = {};
 
         cli_warn_annotation(&w, &c->old_model, p);
         cli_warn_namespaces(&w, &c->new_model, p);

@@ -194,7 +194,7 @@ static const char *ordering_hint(const struct plan_apply *apply, const struct ob
 static int validate_overlap(struct plan_apply *apply, const struct snapshot_list *l, const struct pool *p,
         size_t at, struct err *e)
 {
-        CLEANUP(overlap_fini) struct overlap o = { 0 };
+        CLEANUP(overlap_fini) struct overlap o = {};
 
         /* Unchanged ranges cannot create a new overlap. */
         if (at != SIZE_MAX && pool_same_ranges(p, pool_of(l->v[at])))
@@ -217,7 +217,7 @@ static void note_blocked_pools(struct plan_apply *apply, const struct snapshot_l
 {
         CLEANUP(ipam_freep) struct ipam *m = nullptr;
         const struct pool **v = arena_calloc(apply->arena, l->n + 1, sizeof(const struct pool *));
-        const struct ipam_conf conf = { 0 };
+        const struct ipam_conf conf = {};
         struct ipam_pool_info info;
 
         m = ipam_new(&conf);
@@ -451,7 +451,7 @@ void plan_apply_warn(
 
 static int apply_all_kinds(struct plan_apply *apply, struct snapshot *proposed, struct err *e)
 {
-        CLEANUP(ip_index_fini) struct ip_index ranges = { .n = 0 };
+        CLEANUP(ip_index_fini) struct ip_index ranges = {};
         int r = 0;
 
         index_ranges(&ranges, apply->current);

@@ -94,7 +94,7 @@ static int compare_facts(const void *a, const void *b)
 
 uint64_t plan_bgp_hash_routes(const struct model *m, const struct model_claim *c)
 {
-        struct plan_bgp_facts facts = { .n = 0 };
+        struct plan_bgp_facts facts = {};
         uint64_t h = FNV_BASIS;
 
         if (m->bgp.is_used)
@@ -189,7 +189,7 @@ static void describe_attributes(struct buf *text, const struct bgpconf_entry *en
 const char *plan_bgp_describe_routes(struct model *m, const struct model_claim *c)
 {
         struct plan_bgp_description d = { .model = m };
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
         char ip[IP_TEXT_MAX];
 
         diagnose_bgp_each_route(m, c, add_to_description, &d);
@@ -294,7 +294,7 @@ static struct plan_bgp_session_change *compare_peer(const struct model *before, 
 const struct plan_bgp_session_change *plan_bgp_compare_sessions(
         const struct model *before, struct model *after)
 {
-        struct plan_bgp_session_change head = { .next = nullptr }, *last = &head;
+        struct plan_bgp_session_change head = {}, *last = &head;
 
         assert(before->tables->n_nodes == after->tables->n_nodes);
         SNAPSHOT_FOREACH (o, before->snap, SNAP_BGPPEER)

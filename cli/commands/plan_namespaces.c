@@ -24,7 +24,7 @@ static const struct object *as_stored(struct arena *a, const struct object *o)
 
 static void note_lost_labels(struct plan_apply *apply, const struct object *old, const struct object *now)
 {
-        CLEANUP(buf_fini) struct buf keys = BUF_INIT;
+        CLEANUP(buf_fini) struct buf keys = {};
         size_t n = 0;
 
         for (size_t i = 0; i < old->labels.n; i++)

@@ -6,7 +6,7 @@
 
 static const char *format_selectors(struct model *m, const struct selector_list *l)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
 
         for (size_t i = 0; i < l->n; i++) {
                 const char *selector = selector_text(l->v[i]);

@@ -25,7 +25,7 @@ static const char *format_family_counts(
 static const char *format_advertisements(struct model *m, const struct object *pool)
 {
         const struct bgpconf_entries *bgp = &m->bgp.conf->lists[BGPCONF_ADVS];
-        CLEANUP(buf_fini) struct buf names = BUF_INIT;
+        CLEANUP(buf_fini) struct buf names = {};
 
         SNAPSHOT_FOREACH (o, m->snap, SNAP_L2ADV) {
                 if (l2adv_selects_pool(l2adv_of(o), pool))

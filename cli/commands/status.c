@@ -87,7 +87,7 @@ static int diagnose_services(struct cli_status *s)
 
 static void add_pool_warnings(struct cli_status *s, const struct pool *p)
 {
-        struct cli_pool_warnings w = { .n = 0 };
+        struct cli_pool_warnings w = {};
 
         cli_warn_annotation(&w, s->model, p);
         cli_warn_namespaces(&w, s->model, p);

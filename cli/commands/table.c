@@ -127,7 +127,7 @@ static size_t display_width(const char *text)
 
 void cli_table_print(struct cli_table *table, unsigned indent)
 {
-        size_t widest[CLI_TABLE_COLUMNS_MAX] = { 0 };
+        size_t widest[CLI_TABLE_COLUMNS_MAX] = {};
 
         for (const struct cli_table_row *r = table->first; r; r = r->next)
                 for (size_t i = 0; i < r->n; i++)

@@ -53,7 +53,7 @@ static void print_former_owners(
         struct cli_output *out, struct model *m, const struct ip *ip, const char *text)
 {
         for (const struct model_service *s = m->services; s; s = s->hh.next) {
-                CLEANUP(buf_fini) struct buf note = BUF_INIT;
+                CLEANUP(buf_fini) struct buf note = {};
                 struct former_ip x;
 
                 if (!find_former_ip(&x, s, ip))

@@ -88,7 +88,7 @@ static void print_address(
 
 static void print_endpoints(struct cli_output *out, const struct diagnose_result *result)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
 
         why_describe_endpoints(&text, result->service);
         cli_print(out, CLI_COLOR_DIM, "endpoints   ");
@@ -181,10 +181,10 @@ static const char *describe_free_ip(struct model *m, const struct request *q, st
 static const char *describe_trial_allocation(struct model *m, const struct request *original,
         const struct ipam_pool_info *info, const struct pool *spec, bool is_refused)
 {
-        CLEANUP(buf_fini) struct buf key = BUF_INIT;
+        CLEANUP(buf_fini) struct buf key = {};
         struct request q = *original;
-        struct ipam_rejection_list rejections = { 0 };
-        struct ipam_assignment allocation = { .n = 0 };
+        struct ipam_rejection_list rejections = {};
+        struct ipam_assignment allocation = {};
         char text[IPAM_MESSAGE_MAX];
 
         if (!info->auto_assign && original->pool[0] == '\0' && original->n_ips == 0)
@@ -294,7 +294,7 @@ static void print_moves(struct cli_output *out, const struct model *m, const str
 {
         static const char *const names[] = { "AGE", "IP", "FROM", "TO", "CAUSE" };
         struct cli_table table = CLI_TABLE_INIT(out);
-        struct cli_move_list moves = { .n = 0 };
+        struct cli_move_list moves = {};
         char age[CLI_AGE_MAX], ip[IP_TEXT_MAX];
 
         for (size_t i = 0; i < result->n_addresses; i++)

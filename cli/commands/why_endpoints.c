@@ -42,7 +42,7 @@ static void describe_family(struct buf *text, const struct model_service *s, boo
         }
         qsort(nodes, n, sizeof(*nodes), by_node);
         for (size_t first = 0, end; first < n; first = end) {
-                struct why_endpoint_counts sum = { 0 };
+                struct why_endpoint_counts sum = {};
 
                 for (end = first; end < n && by_node(&nodes[first], &nodes[end]) == 0; end++) {
                         sum.ready += nodes[end].ready;
@@ -55,7 +55,7 @@ static void describe_family(struct buf *text, const struct model_service *s, boo
 
 void why_describe_endpoints(struct buf *text, const struct model_service *s)
 {
-        CLEANUP(buf_fini) struct buf v4 = BUF_INIT, v6 = BUF_INIT;
+        CLEANUP(buf_fini) struct buf v4 = {}, v6 = {};
         bool families_differ;
 
         describe_family(&v4, s, false);

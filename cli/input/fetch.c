@@ -246,7 +246,7 @@ static void add_query(struct buf *b, const char *text, const char *value)
 static int request_list(struct fetch_state *f, enum snapshot_kind kind, const char *ns, bool narrowed)
 {
         const struct resource_type *t = snapshot_types[kind].api;
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         struct fetch_list *list = &f->lists[kind];
         bool is_status = kind == SNAP_L2STATUS || kind == SNAP_BGPSTATUS;
 
@@ -276,7 +276,7 @@ static int request_list(struct fetch_state *f, enum snapshot_kind kind, const ch
 static int request_deployments(struct fetch_state *f)
 {
         struct fetch_list *list = &f->lists[SNAP_KINDS];
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         *list = (struct fetch_list){ .fetch = f, .kind = SNAP_WORKLOAD };
         kube_path(&b, "apps", "v1", nullptr, "deployments", nullptr, nullptr);
@@ -333,7 +333,7 @@ static const char *find_service_account(const struct snapshot *s, const char *co
 
 static int request_access_review(struct fetch_state *f, struct fetch_access_review *v, const char *account)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         const struct check_rbac_rule *rule = &check_rbac_rules[v->rule];
         const char *sub = strchr(rule->resource, '/'), *verb;
         struct kube_call call = { .method = "POST",
@@ -403,7 +403,7 @@ static void on_dry_run(void *ctx, const struct kube_response *res)
  * webhook must reject it. */
 static int dry_run_invalid_pool(struct fetch_state *f)
 {
-        CLEANUP(buf_fini) struct buf path = BUF_INIT, body = BUF_INIT;
+        CLEANUP(buf_fini) struct buf path = {}, body = {};
         struct kube_call call = {
                 .method = "POST", .timeout_ms = DRY_RUN_TIMEOUT_MS, .on_done = on_dry_run, .ctx = f
         };
@@ -491,7 +491,7 @@ static void on_service(void *ctx, const struct kube_response *res)
 
 static int request_service(struct fetch_state *f, const struct object *o)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         struct kube_call call = { .method = "GET", .on_done = on_service, .ctx = f };
         int r;
 
@@ -608,7 +608,7 @@ static int round_bgp_statuses(struct fetch_state *f)
 static int round_bgp_extras(struct fetch_state *f)
 {
         struct fetch_list *list = &f->lists[SNAP_BGP_EXTRAS];
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         if (!(f->conf->kinds & (1u << SNAP_BGP_EXTRAS)))
                 return 0;
@@ -710,7 +710,7 @@ static int run(struct fetch_state *f)
 
         if (r < 0)
                 return r;
-        r = kube_new(&f->kube, &f->loop, f->conf->kube, &(struct kube_limits){ 0 }, nullptr, f->e);
+        r = kube_new(&f->kube, &f->loop, f->conf->kube, &(struct kube_limits){}, nullptr, f->e);
         if (r < 0) {
                 uv_close((uv_handle_t *)&f->timer, nullptr);
                 (void)uv_run(&f->loop, UV_RUN_DEFAULT);

@@ -11,7 +11,7 @@
 
 static int read_allowlist(struct kuberc_policy *ret, struct arena *a, const cJSON *list, struct err *e)
 {
-        struct kuberc_policy p = { .allow_all = false };
+        struct kuberc_policy p = {};
         const cJSON *item;
 
         if (cJSON_GetArraySize(list) == 0)

@@ -46,7 +46,7 @@ static int load_directory(struct snapshot *s, const char *path, bool to_apply, s
         if (n < 0)
                 return err_set(e, -errno, "%s: %s", path, strerror(errno));
         for (int i = 0; i < n; i++) {
-                CLEANUP(buf_fini) struct buf file = BUF_INIT;
+                CLEANUP(buf_fini) struct buf file = {};
 
                 buf_addf(&file, "%s/%s", path, found[i]->d_name);
                 if (r == 0)
@@ -78,7 +78,7 @@ static int parse(cJSON **ret, const struct buf *text, struct err *e)
 
 static int check_to_apply(const cJSON *tree, const struct buf *text, struct err *e)
 {
-        CLEANUP(buf_fini) struct buf problem = BUF_INIT;
+        CLEANUP(buf_fini) struct buf problem = {};
         int r = schema_check(tree, &problem);
         bool is_suspect = r < 0 || yaml_errors_has_odd_key(tree);
 
@@ -108,7 +108,7 @@ static int load_text(struct snapshot *s, struct buf *text, bool to_apply, struct
 
 int fetch_from_file(struct snapshot *s, const char *path, bool to_apply, struct err *e)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
         int r = read_all(&text, path, e);
 
         if (r == -EISDIR)

@@ -2,7 +2,9 @@
 /* Implements schema_fields.h. */
 #include "cli/input/schema_fields.h"
 
-#define END { .name = nullptr }
+#define END \
+        { \
+        }
 #define TOP_LEVEL_FIELDS(...) \
         { .name = "apiVersion" }, { .name = "kind" }, { .name = "status", .type = ANY }, \
                 { .name = "metadata", .type = OBJECT, .required = true, .children = schema_metadata }, \

@@ -43,7 +43,7 @@ static bool find_second_object(struct err *e, const char *text, size_t len)
 {
         static const char *const keys[] = { "apiVersion:", "kind:" };
         struct yaml_line_reader l = { .next = text, .end = text + len };
-        bool seen[ARRAY_LEN(keys)] = { false };
+        bool seen[ARRAY_LEN(keys)] = {};
 
         while (next_line(&l)) {
                 if (starts_with(&l, "---"))

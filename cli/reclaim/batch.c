@@ -22,7 +22,7 @@ static void on_done(void *ctx, const struct kube_response *res);
 
 static void send_next(struct batch_lane *lane)
 {
-        CLEANUP(buf_fini) struct buf path = BUF_INIT, body = BUF_INIT;
+        CLEANUP(buf_fini) struct buf path = {}, body = {};
         struct batch_state *s = lane->state;
         const struct batch *b = s->b;
         const bool has_more = s->n_sent < b->n && s->result == 0;

@@ -27,7 +27,7 @@ static struct reclaim_input input_of(
 
 const char *reclaim_format_selection(struct model *m, const struct reclaim_selection *selection)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         if (selection->n_names == 0)
                 return selection->ns ? bounded_printf(m->arena, "-n %s", selection->ns) : "-A";

@@ -60,7 +60,7 @@ static int send_reviews(
 int reclaim_check_permissions(
         const struct reclaim_job *job, const struct reclaim_cluster *cluster, struct err *e)
 {
-        struct reclaim_review review = { .tasks = nullptr };
+        struct reclaim_review review = {};
         int r = send_reviews(&review, 1, cluster, e);
 
         if (r < 0 || review.first_denied == SIZE_MAX)

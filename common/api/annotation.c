@@ -130,7 +130,7 @@ struct str_list annotation_taints(const struct object *adv, const char **warning
 {
         static const char separators[] = ", \t\r\n";
         const char *text = annotation_get(adv, ADV_TAINTS_ANNOTATION);
-        struct str_list taints = { .n = 0 };
+        struct str_list taints = {};
         CLEANUP(freep) char *copy = nullptr;
         char *rest, *entry;
 

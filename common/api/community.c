@@ -83,7 +83,7 @@ static void fill_community(struct object *o, const cJSON *json)
 {
         struct community *c = (struct community *)o;
         const cJSON *list = nullptr, *item;
-        struct err e = { 0 };
+        struct err e = {};
 
         if (json_arr(json_at(json, "spec"), "communities", &list) == -EPROTOTYPE)
                 object_set_error(&c->error, o->arena, "communities must be a list");

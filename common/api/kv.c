@@ -115,7 +115,7 @@ static bool is_known(const char *key, const char *const *known)
 struct kv_list kv_list_from_filtered(struct arena *a, const cJSON *json, struct kv_filter *filter)
 {
         CLEANUP(freep) struct kv_member *members = nullptr;
-        struct kv_list l = { 0 };
+        struct kv_list l = {};
         const cJSON *item;
         size_t n = 0, n_counted = 0;
 

@@ -10,7 +10,7 @@
 static void fill_selectors(struct selector_list *ret, struct l2adv *l, const cJSON *spec, const char *field)
 {
         const cJSON *list = cJSON_GetObjectItemCaseSensitive(spec, field);
-        struct err e = { 0 };
+        struct err e = {};
 
         if (selector_list_parse(ret, l->meta.arena, list, field, false, &e) == 0)
                 return;
@@ -33,7 +33,7 @@ static void sort_unique(struct str_list *strings, struct arena *a)
 static void fill_preferences(struct l2adv *l, const cJSON *spec)
 {
         const cJSON *list = json_at(spec, "preferredNodeSelectors"), *item;
-        struct err e = { 0 };
+        struct err e = {};
         size_t position = 0;
 
         if (list && !cJSON_IsArray(list)) {

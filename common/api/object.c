@@ -137,7 +137,7 @@ int object_build(struct object **ret, const struct object_kind *kind, const cJSO
 
 struct condition_list condition_list_from(struct arena *a, const cJSON *json)
 {
-        struct condition_list l = { 0 };
+        struct condition_list l = {};
         const cJSON *item;
         size_t n = 0;
 
@@ -171,7 +171,7 @@ const struct condition *condition_get(const struct condition_list *l, const char
 
 struct str_list str_list_from(struct arena *a, const cJSON *json)
 {
-        struct str_list l = { 0 };
+        struct str_list l = {};
         const cJSON *item;
         size_t n = 0;
 

@@ -55,7 +55,7 @@ static void drop_empty_ranges(struct pool *p)
 {
         size_t n = 0, n_empty = 0;
         struct ip_range unused;
-        struct err e = { 0 };
+        struct err e = {};
 
         for (size_t i = 0; i < p->addresses.n; i++)
                 n_empty += is_range_from_v4_to_v6(p->addresses.v[i]);
@@ -75,7 +75,7 @@ static void drop_empty_ranges(struct pool *p)
 static void fill_ranges(struct pool *p, const cJSON *list)
 {
         CLEANUP(freep) struct pool_range_entry *entries = nullptr;
-        struct err e = { 0 };
+        struct err e = {};
 
         p->addresses = str_list_from(p->meta.arena, list);
         if (p->addresses.n == 0) {
@@ -117,7 +117,7 @@ static void fill_reserved(struct pool *p)
         CLEANUP(freep) char *copy = nullptr;
         size_t capacity = 1;
         char *cursor;
-        struct err e = { 0 };
+        struct err e = {};
 
         if (!text)
                 return;
@@ -148,7 +148,7 @@ static void fill_selectors(
         struct selector_list *ret, struct pool *p, const cJSON *allocation, const char *field)
 {
         const cJSON *list = cJSON_GetObjectItemCaseSensitive(allocation, field);
-        struct err e = { 0 };
+        struct err e = {};
 
         if (selector_list_parse(ret, p->meta.arena, list, field, false, &e) < 0)
                 object_set_error(&p->error, p->meta.arena, "%s", e.text);

@@ -98,7 +98,7 @@ bool selector_is_label_value(const char *value)
 
 static const char *requirement_text(struct arena *a, const struct selector_requirement *req)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         if (req->op == OP_DOES_NOT_EXIST)
                 buf_addc(&b, '!');
@@ -117,7 +117,7 @@ static const char *requirement_text(struct arena *a, const struct selector_requi
 /* Joins the strings with commas, skipping any string that equals its predecessor. */
 static const char *join_unique(struct arena *a, const char *const *texts, size_t n)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         for (size_t i = 0; i < n; i++)
                 if (i == 0 || strcmp(texts[i - 1], texts[i]) != 0)
@@ -347,7 +347,7 @@ static int check_duplicate_selectors(
 int selector_list_parse(struct selector_list *ret, struct arena *a, const cJSON *json, const char *field,
         bool allow_duplicates, struct err *e)
 {
-        struct selector_list l = { 0 };
+        struct selector_list l = {};
         const cJSON *item;
         int r;
 

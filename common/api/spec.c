@@ -50,10 +50,10 @@ struct str_list spec_names(const struct spec_reader *r, const char *field)
 struct selector_list spec_selectors(const struct spec_reader *r, const char *field)
 {
         struct selector_list list;
-        struct err e = { 0 };
+        struct err e = {};
 
         if (selector_list_parse(&list, r->arena, json_at(r->json, field), field, false, &e) == 0)
                 return list;
         SPEC_FAIL(r, "%s", e.text);
-        return (struct selector_list){ 0 };
+        return (struct selector_list){};
 }

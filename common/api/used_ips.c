@@ -53,7 +53,7 @@ static struct ip_pair read_ips(const char *message, const char *key)
 struct used_ips used_ips_parse(const char *message, const char *uid)
 {
         if (!has_value(message, KEY_UID, uid))
-                return (struct used_ips){ .is_valid = false };
+                return (struct used_ips){};
         return (struct used_ips){ true, read_ips(message, KEY_LAYER2), read_ips(message, KEY_BGP) };
 }
 

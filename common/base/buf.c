@@ -12,7 +12,7 @@
 void buf_fini(struct buf *b)
 {
         free(b->p);
-        *b = (struct buf)BUF_INIT;
+        *b = (struct buf){};
 }
 
 void buf_reset(struct buf *b)

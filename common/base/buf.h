@@ -18,8 +18,6 @@ struct buf {
         bool failed;
 };
 
-#define BUF_INIT { 0 }
-
 void buf_fini(struct buf *b); /* Frees the content. Idempotent; usable as CLEANUP(buf_fini). */
 void buf_reset(struct buf *b); /* Empties the buffer and clears the error, but keeps the memory. */
 bool buf_ok(const struct buf *b);

@@ -62,7 +62,7 @@ char *err_message(struct err *e)
 static void PRINTF_LIKE(3, 0) store(struct err *e, const char *cause, const char *fmt, va_list ap)
 {
         const char *separator = cause[0] != '\0' ? ": " : "";
-        struct buf whole = BUF_INIT;
+        struct buf whole = {};
         char text[ERR_TEXT_MAX];
         size_t len;
         va_list again;

@@ -27,7 +27,7 @@ enum {
 
 struct buf;
 
-struct err { /* Must be initialized, usually with { 0 }. */
+struct err { /* Must be initialized, usually with {}. */
         /* The start of the message. Always NUL-terminated; "" if no message was set. */
         char text[ERR_TEXT_MAX];
         /* An optional buffer that grows to hold the whole message. A caller that shows the message to a user provides one

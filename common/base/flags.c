@@ -169,7 +169,7 @@ int flags_parse(struct flags_result *ret, void *options, const struct flag_set *
         char *const *argv, struct err *e)
 {
         struct flags_parser parser = { argc, 1, argv, 0 };
-        struct flags_result result = { 0 };
+        struct flags_result result = {};
         int r;
 
         assert(set->n_defs <= FLAGS_MAX);

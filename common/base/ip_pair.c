@@ -30,7 +30,7 @@ bool ip_pair_equal(const struct ip_pair *a, const struct ip_pair *b)
 
 struct ip_pair ip_pair_intersect(const struct ip_pair *a, const struct ip_pair *b)
 {
-        struct ip_pair both = { 0 };
+        struct ip_pair both = {};
 
         for (size_t f = 0; f < ARRAY_LEN(a->v); f++)
                 if (ip_pair_has(b, &a->v[f]))
@@ -40,7 +40,7 @@ struct ip_pair ip_pair_intersect(const struct ip_pair *a, const struct ip_pair *
 
 struct ip_pair ip_pair_parse(const char *text, size_t len)
 {
-        struct ip_pair p = { 0 };
+        struct ip_pair p = {};
 
         for (size_t i = 0, at = 0; i < ARRAY_LEN(p.v) && at < len; i++) {
                 const char *comma = memchr(text + at, ',', len - at);

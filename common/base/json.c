@@ -100,7 +100,7 @@ static int parse_documents(cJSON **ret, const char *bytes, size_t len, size_t ma
 {
         CLEANUP(json_deletep) cJSON *all = nullptr;
         CLEANUP(freep) char *copy = nullptr;
-        struct json_scanner s = { 0 };
+        struct json_scanner s = {};
         const char *end;
         int r = prescan(&s, bytes, len);
 
@@ -128,7 +128,7 @@ static int parse_documents(cJSON **ret, const char *bytes, size_t len, size_t ma
 
 size_t json_count_values(const char *bytes, size_t len)
 {
-        struct json_scanner s = { 0 };
+        struct json_scanner s = {};
         size_t n = 1;
 
         for (size_t i = 0; i < len;) {

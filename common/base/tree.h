@@ -17,8 +17,6 @@ struct tree {
         size_t n;
 };
 
-#define TREE_INIT { 0 }
-
 /* Comparators return <0, 0 or >0 if the first argument sorts before, equal to or after the second. */
 typedef int (*tree_key_cmp)(const void *key, struct tree_node *node);
 typedef int (*tree_cmp)(struct tree_node *a, struct tree_node *b);

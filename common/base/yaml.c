@@ -272,7 +272,7 @@ static int read_sequence(struct yaml_reader *r, const yaml_event_t *start, unsig
         if (err < 0)
                 return err;
         for (;;) {
-                CLEANUP(event_fini) yaml_event_t ev = { 0 };
+                CLEANUP(event_fini) yaml_event_t ev = {};
                 cJSON *item = nullptr;
 
                 err = next_event(r, &ev);
@@ -332,7 +332,7 @@ static int check_key(struct yaml_reader *r, const yaml_event_t *ev)
 
 static int read_member(struct yaml_reader *r, const yaml_event_t *key, unsigned depth, cJSON *map)
 {
-        CLEANUP(event_fini) yaml_event_t ev = { 0 };
+        CLEANUP(event_fini) yaml_event_t ev = {};
         cJSON *item = nullptr;
         int err = check_key(r, key);
 
@@ -356,7 +356,7 @@ static int read_mapping(struct yaml_reader *r, const yaml_event_t *start, unsign
         if (err < 0)
                 return err;
         for (;;) {
-                CLEANUP(event_fini) yaml_event_t ev = { 0 };
+                CLEANUP(event_fini) yaml_event_t ev = {};
 
                 err = next_event(r, &ev);
                 if (err < 0)
@@ -405,7 +405,7 @@ static int read_node(struct yaml_reader *r, const yaml_event_t *ev, unsigned dep
 static int read_documents(struct yaml_reader *r, cJSON *docs)
 {
         for (;;) {
-                CLEANUP(event_fini) yaml_event_t ev = { 0 };
+                CLEANUP(event_fini) yaml_event_t ev = {};
                 cJSON *node = nullptr;
                 int err = next_event(r, &ev);
 

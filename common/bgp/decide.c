@@ -110,7 +110,7 @@ static void adapt_peers(struct bgpconf_node *ret, const struct bgpconf *conf,
 void bgpconf_node_init(struct bgpconf_node *ret, const struct bgpconf *conf,
         const struct inventory_node *node, const struct bgpconf_gateways *gateways)
 {
-        *ret = (struct bgpconf_node){ 0 };
+        *ret = (struct bgpconf_node){};
         if (!node)
                 return;
         ret->network_unavailable = node->network_unavailable;
@@ -126,7 +126,7 @@ void bgpconf_node_fini(struct bgpconf_node *node)
         free(node->peers);
         free(node->lacking_peers);
         bgpconf_offers_fini(&node->offers);
-        *node = (struct bgpconf_node){ 0 };
+        *node = (struct bgpconf_node){};
 }
 
 /* ---- the decision ---- */

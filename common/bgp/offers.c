@@ -65,7 +65,7 @@ void bgpconf_offers_fini(struct bgpconf_offers *offers)
         free(offers->held);
         free(offers->current.v);
         free(offers->invalid.v);
-        *offers = (struct bgpconf_offers){ .conf = nullptr };
+        *offers = (struct bgpconf_offers){};
 }
 
 /* ---- the offers of one pool ---- */

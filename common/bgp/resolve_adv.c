@@ -45,7 +45,7 @@ void bgpconf_resolve_community(const struct bgpconf_resolver *r)
 static bool resolve_value(const struct bgpconf_resolver *r, const char *text, struct community_value *ret)
 {
         const struct community *definition = find_definition(r->conf, text);
-        struct err e = { 0 };
+        struct err e = {};
 
         if (definition) {
                 *ret = community_find(definition, text)->value;
@@ -194,7 +194,7 @@ static void check_local_pref(
         const struct bgpconf_resolver *r, const struct bgpadv *adv, const struct bgpconf_pools *pools)
 {
         const struct bgpconf_entries *list = &r->conf->lists[BGPCONF_ADVS];
-        struct bgpconf_selection nodes = { .v = nullptr }; /* Selected on first use, which is rare. */
+        struct bgpconf_selection nodes = {}; /* Selected on first use, which is rare. */
 
         for (size_t i = 0; i < list->n; i++) {
                 const struct bgpadv *other = list->v[i].error ? nullptr : bgpadv_of(list->v[i].active);

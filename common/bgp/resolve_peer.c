@@ -72,9 +72,8 @@ static const struct bgpconf_entry *find_twin(
         const struct bgpconf_resolver *r, const struct bgppeer *p, bool is_active)
 {
         const struct bgpconf_entries *list = &r->conf->lists[BGPCONF_PEERS];
-        struct bgpconf_selection nodes = {
-                .v = nullptr
-        }; /* Few peers have the same addresses, so this is rarely needed. */
+        /* Few peers have the same addresses, so this is rarely needed. */
+        struct bgpconf_selection nodes = {};
 
         for (size_t i = 0; i < list->n; i++) {
                 const struct bgpconf_entry *entry = &list->v[i];

@@ -8,7 +8,7 @@
 
 void bgpconf_fail(const struct bgpconf_resolver *r, enum bgpconf_state state, const char *fmt, ...)
 {
-        struct err e = { 0 };
+        struct err e = {};
         va_list ap;
 
         if (r->entry->state >= state)

@@ -126,7 +126,7 @@ static const char *describe_controller_reason(struct diagnose_context *ctx)
 static const char *describe_simulation(struct diagnose_context *ctx)
 {
         const struct model_service *s = ctx->result->service;
-        struct err e = { 0 };
+        struct err e = {};
 
         if (s->rejections && completeness_check_namespace_labels(ctx->model->snap, &e) < 0)
                 return bounded_dup(ctx->model->arena, e.text);

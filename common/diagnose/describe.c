@@ -37,7 +37,7 @@ const char *diagnose_format_mac(struct arena *a, const uint8_t mac[static 6])
 
 const char *diagnose_format_ranges(struct model *m, const struct pool *p)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
 
         for (size_t i = 0; i < p->addresses.n; i++)
                 buf_addf(&text, "%s%s", i ? "," : "", p->addresses.v[i]);

@@ -69,7 +69,7 @@ static bool is_node_ip(const struct snapshot *s, const char *text)
 const char *foreign_lb_describe(struct model *m, const struct model_service *s, bool *ret_is_servicelb)
 {
         const char *manager = manager_of(m->snap, &s->object->meta), *author = balancer_name(manager);
-        CLEANUP(buf_fini) struct buf ingress = BUF_INIT;
+        CLEANUP(buf_fini) struct buf ingress = {};
         bool all_node_ips = s->object->n_ingress > 0, has_hostname = false;
 
         for (size_t i = 0; i < s->object->n_ingress; i++) {

@@ -107,5 +107,5 @@ void model_fini_bgp(struct model *m)
         for (size_t i = 0; m->bgp.nodes && i < m->tables->n_nodes; i++)
                 bgpconf_node_fini(&m->bgp.nodes[i]);
         (void)bgpconf_unref(m->bgp.conf);
-        m->bgp = (struct model_bgp){ .conf = nullptr };
+        m->bgp = (struct model_bgp){};
 }

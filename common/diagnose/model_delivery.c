@@ -65,7 +65,7 @@ static const char *check_nodes(
 
 void model_diagnose_delivery(struct diagnose_context *ctx, const struct diagnose_address_result *a)
 {
-        CLEANUP(buf_fini) struct buf message = BUF_INIT;
+        CLEANUP(buf_fini) struct buf message = {};
         struct model *m = ctx->model;
         struct delivery_service s;
         const char *reason;

@@ -131,7 +131,7 @@ static void restore_allocation(
 
 static int simulate_service(struct model *m, struct model_service *s)
 {
-        struct ipam_assignment allocation = { .n = 0 };
+        struct ipam_assignment allocation = {};
         int r;
 
         /* If the allocator does not know the Service, the allocation stays empty. */
@@ -143,7 +143,7 @@ static int simulate_service(struct model *m, struct model_service *s)
 
 void model_load_ipam(struct model *m)
 {
-        const struct ipam_conf none = { .reuse_delay_ms = 0 };
+        const struct ipam_conf none = {};
         const struct plan_conf conf = { .lb_class = m->snap->lb_class, .wall_s = m->snap->now_s };
         const struct snapshot_list *l = &m->snap->lists[SNAP_SERVICE];
         struct plan_input *v = arena_calloc(m->arena, l->n + 1, sizeof(*v));

@@ -79,7 +79,7 @@ bool pool_lint_broadcast(const struct pool_lint_subnet *subnet, struct ip *ret)
 void pool_lint_subnets_fini(struct pool_lint_subnets *s)
 {
         free(s->v);
-        *s = (struct pool_lint_subnets){ .v = nullptr };
+        *s = (struct pool_lint_subnets){};
 }
 
 /* ---- ranges outside the subnets ---- */

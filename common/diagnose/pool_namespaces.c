@@ -49,5 +49,5 @@ struct pool_namespaces_unmatched pool_namespaces_find_unmatched(
 void pool_namespaces_unmatched_fini(struct pool_namespaces_unmatched *u)
 {
         free(u->names.v);
-        *u = (struct pool_namespaces_unmatched){ .selectors = false };
+        *u = (struct pool_namespaces_unmatched){};
 }

@@ -39,7 +39,7 @@ static const char *explain_no_endpoints(struct diagnose_context *ctx)
 /* True if the policy Local can use no ready endpoint, because none names its node. */
 static bool lacks_node_names(const struct diagnose_context *ctx)
 {
-        size_t n[2] = { 0, 0 }; /* With and without a node. */
+        size_t n[2] = {}; /* With and without a node. */
 
         for (const struct model_endpoints *e = ctx->result->service->endpointslices; e; e = e->next)
                 for (size_t i = 0; i < e->eps->n_nodes; i++)

@@ -70,7 +70,7 @@ static void list_fini(struct snapshot_list *l)
         for (size_t i = 0; i < l->n; i++)
                 (void)arena_free(l->v[i]->arena);
         free(l->v);
-        *l = (struct snapshot_list){ 0 };
+        *l = (struct snapshot_list){};
 }
 
 void snapshot_fini(struct snapshot *s)

@@ -15,7 +15,7 @@ static const char *arena_text(struct arena *a, const struct buf *b)
 
 static void fill_webhook(struct object *o, const cJSON *json)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         struct snapshot_summary *summary = (struct snapshot_summary *)o;
         const cJSON *hook;
 
@@ -141,7 +141,7 @@ static bool has_flag(const cJSON *workload, const char *flag)
 
 static void fill_workload(struct object *o, const cJSON *json)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         struct snapshot_summary *summary = (struct snapshot_summary *)o;
         const cJSON *status = json_at(json, "status"), *c;
 
@@ -170,7 +170,7 @@ static void fill_workload(struct object *o, const cJSON *json)
 
 static void fill_cidr(struct object *o, const cJSON *json)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         const cJSON *item;
 
         cJSON_ArrayForEach (item, json_at(json, "spec.cidrs"))

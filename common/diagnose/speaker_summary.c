@@ -207,7 +207,7 @@ int announced_collect_speakers_from_model(struct announced_speakers *ret, struct
 void announced_speakers_fini(struct announced_speakers *s)
 {
         (void)arena_free(s->arena);
-        *s = (struct announced_speakers){ .arena = nullptr };
+        *s = (struct announced_speakers){};
 }
 
 const struct announced_node *announced_find_node(const struct announced_speakers *s, const char *name)

@@ -55,7 +55,7 @@ struct elect_coverage {
 
 static void read_coverage(struct elect_coverage *ret, const struct elect_claim *c, size_t word)
 {
-        *ret = (struct elect_coverage){ .selected = 0 };
+        *ret = (struct elect_coverage){};
         for (size_t a = 0; a < c->n_l2advs; a++) {
                 const struct elect_l2adv *l2adv = c->l2advs[a];
 

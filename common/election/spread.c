@@ -108,7 +108,7 @@ static void rank_nodes(struct elect_node_result *results, const struct spread_me
         const struct cluster_pool *pool = claim_find_pool(c, &m->key, take_service, &service);
         CLEANUP(freep)
         const struct elect_l2adv **l2advs = xcalloc(pool ? pool->n_l2advs + 1 : 1, sizeof(*l2advs));
-        struct elect_claim claim = { 0 };
+        struct elect_claim claim = {};
         char text[IP_TEXT_MAX];
         const struct elect_input in = { .key = ip_format(&m->key, text),
                 .nodes = nodes,

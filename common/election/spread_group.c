@@ -145,7 +145,7 @@ void spread_groups_fini(struct spread_groups *g)
 {
         for (struct tree_node *n; (n = tree_pop_any(&g->by_key));)
                 free(container_of(n, struct spread_entry, by_key));
-        *g = (struct spread_groups){ 0 };
+        *g = (struct spread_groups){};
 }
 
 bool spread_groups_find(const struct spread_groups *g, const struct ip *key, struct spread_group *ret)

@@ -78,7 +78,7 @@ struct pool_selection pool_index_select(
         const struct pool_index *index, const struct str_list *names, const struct selector_list *selectors)
 {
         const bool has_only_names = names->n > 0 && selectors->n == 0;
-        struct pool_selection s = { .n = 0 };
+        struct pool_selection s = {};
 
         if (has_only_names) {
                 for (size_t i = 0; i < names->n; i++)

@@ -284,7 +284,7 @@ static enum authz_result review_access(struct authz_request *req)
 {
         static const char path[] = "/apis/authorization.k8s.io/v1/subjectaccessreviews";
         const char *const parts[] = { req->user, req->verb, req->path };
-        CLEANUP(buf_fini) struct buf body = BUF_INIT;
+        CLEANUP(buf_fini) struct buf body = {};
         const struct authz_cache_entry *cached;
 
         if (!hash_strings(req->key, parts, ARRAY_LEN(parts)))
@@ -333,7 +333,7 @@ static void on_token_review(void *ctx, const struct kube_response *res)
 
 static enum authz_result review_token(struct authz_request *req, const char *token)
 {
-        CLEANUP(buf_fini) struct buf body = BUF_INIT;
+        CLEANUP(buf_fini) struct buf body = {};
 
         buf_adds(&body,
                 "{\"apiVersion\":\"authentication.k8s.io/v1\",\"kind\":\"TokenReview\",\"spec\":{\"token\":");

@@ -255,8 +255,8 @@ static int finish_head(struct http_head *h, const struct http_seen_fields *seen,
 int http_head_parse(struct http_head *ret, char *bytes, size_t len)
 {
         char *p = bytes, *end = bytes + len;
-        struct http_head h = { 0 };
-        struct http_seen_fields seen = { 0 };
+        struct http_head h = {};
+        struct http_seen_fields seen = {};
         struct http_span l;
         bool is_http10;
         int r;

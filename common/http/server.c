@@ -76,7 +76,7 @@ static int listen_on(const char *address, uint16_t port, struct err *e)
 
 static uint16_t local_port(int fd)
 {
-        struct sockaddr_in6 addr = { 0 }; /* The port has the same offset in sockaddr_in and sockaddr_in6. */
+        struct sockaddr_in6 addr = {}; /* The port has the same offset in sockaddr_in and sockaddr_in6. */
         socklen_t len = sizeof(addr);
 
         if (getsockname(fd, (struct sockaddr *)&addr, &len) < 0)

@@ -35,7 +35,7 @@ enum http_server_cert_state http_server_cert_state(const struct http_server *s, 
 
 void http_server_report_cert_state(struct http_server *s)
 {
-        CLEANUP(buf_fini) struct buf reason = BUF_INIT;
+        CLEANUP(buf_fini) struct buf reason = {};
         enum http_server_cert_state state = http_server_cert_state(s, &reason);
 
         series_set(s->m_expiry, s->tls ? (double)s->not_after : 0);

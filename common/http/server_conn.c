@@ -273,7 +273,7 @@ void http_server_reply_take(
         assert(buf_ok(body));
         if (body->len > 0) {
                 r->out_body = *body;
-                *body = (struct buf)BUF_INIT;
+                *body = (struct buf){};
         }
         http_server_reply(r, status, content_type, "", 0);
 }
@@ -354,7 +354,7 @@ static int head_complete(struct http_server_request *c)
         c->in_pos = c->head_len;
         c->keep_alive = c->head.keep_alive;
         c->is_head_method = strcmp(c->head.method, "HEAD") == 0;
-        c->chunks = (struct http_chunks){ 0 };
+        c->chunks = (struct http_chunks){};
         c->body.max = c->s->max_body;
         if (c->head.body == HTTP_BODY_NONE || (c->head.body == HTTP_BODY_LENGTH && c->head.length == 0))
                 return request_complete(c);
@@ -481,7 +481,7 @@ static int step_writing(struct http_server_request *c)
                 return next_request(c);
         buf_fini(&c->out);
         c->out = c->out_body;
-        c->out_body = (struct buf)BUF_INIT;
+        c->out_body = (struct buf){};
         c->out_pos = 0;
         return 0;
 }

@@ -78,7 +78,7 @@ static bool has_verbose_param(const char *query)
 static void reply_check(struct http_server_request *r, const char *name, bool ok, const struct buf *detail)
 {
         const char *reason = buf_str(detail);
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
 
         if (!ok && detail->len == 0)
                 reason = "not yet";
@@ -105,7 +105,7 @@ static bool check_ready(struct telemetry *t, struct buf *reason)
 
 static void on_health(void *ctx, struct http_server_request *r)
 {
-        CLEANUP(buf_fini) struct buf reason = BUF_INIT;
+        CLEANUP(buf_fini) struct buf reason = {};
         const char *path = http_server_path(r);
         struct telemetry *t = ctx;
 
@@ -303,7 +303,7 @@ static int start_metrics_server(struct telemetry *t, const struct telemetry_conf
 static int start_metrics_on_files(struct telemetry *t, const struct telemetry_conf *conf,
         struct http_server_tls *tls, const char *dir, struct err *e)
 {
-        CLEANUP(buf_fini) struct buf cert = BUF_INIT, key = BUF_INIT;
+        CLEANUP(buf_fini) struct buf cert = {}, key = {};
 
         buf_addf(&cert, "%s/tls.crt", dir);
         buf_addf(&key, "%s/tls.key", dir);
@@ -334,8 +334,8 @@ static int renew_self_signed(struct telemetry *t, struct err *e)
 static void on_cert_timer(uv_timer_t *timer)
 {
         struct telemetry *t = container_of(timer, struct telemetry, cert_timer);
-        CLEANUP(buf_fini) struct buf reason = BUF_INIT;
-        struct err e = { 0 };
+        CLEANUP(buf_fini) struct buf reason = {};
+        struct err e = {};
 
         if (http_server_cert_state(t->metrics, &reason) != HTTP_SERVER_CERT_EXPIRED)
                 return;

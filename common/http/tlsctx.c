@@ -229,7 +229,7 @@ static void buf_wipe(struct buf *b)
 
 int tlsctx_new(SSL_CTX **ret, const struct tlsctx_config *config, struct err *e)
 {
-        CLEANUP(buf_wipe) struct buf cert = BUF_INIT, key = BUF_INIT;
+        CLEANUP(buf_wipe) struct buf cert = {}, key = {};
         CLEANUP(ctx_freep) SSL_CTX *ctx = nullptr;
         bool has_files = tlsctx_config_has_files(config);
         int r = 0;

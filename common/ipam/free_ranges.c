@@ -62,7 +62,7 @@ void ipam_free_ranges_clear(struct ipam_pool *p)
         for (size_t f = 0; f < 2; f++) {
                 while ((n = tree_pop_any(&p->free[f])))
                         free(container_of(n, struct ipam_free_range, node));
-                p->free[f] = (struct tree){ 0 };
+                p->free[f] = (struct tree){};
                 p->n_free[f] = ipam_u128_of(0);
         }
 }

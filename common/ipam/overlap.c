@@ -86,7 +86,7 @@ static struct ipam *make_ipam(
 {
         CLEANUP(freep) const struct pool **all = xcalloc(n + 1, sizeof(const struct pool *));
         struct ipam *m;
-        const struct ipam_conf conf = { 0 };
+        const struct ipam_conf conf = {};
         size_t kept = 0;
 
         for (size_t i = 0; i < n; i++)
@@ -201,7 +201,7 @@ void overlap_check(struct overlap *ret, const struct object *const *stored, size
         struct ipam_pool_info info, was;
         size_t n_v;
 
-        *ret = (struct overlap){ 0 };
+        *ret = (struct overlap){};
         for (size_t i = 0; i < n; i++)
                 if (strcmp(stored[i]->name, p->meta.name) == 0)
                         old = pool_of(stored[i]);

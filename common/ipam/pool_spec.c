@@ -25,7 +25,7 @@ static void add_selectors(struct buf *b, const struct selector_list *l)
 
 char *ipam_spec_fingerprint(const struct pool *in)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         buf_addf(&b, "%lld,%d,%d,%d,%lld;", (long long)in->meta.created_s, in->auto_assign,
                 in->avoid_buggy_ips, in->has_service_allocation, (long long)in->priority);

@@ -118,7 +118,7 @@ static void add_range(struct buf *b, uint8_t family, struct u128 first, struct u
 static void set_overlap_error(
         struct pool_update *update, size_t i, const struct ipam_range *r, const struct accepted_range *t)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         struct staged_pool *x = &update->v[i];
 
         buf_adds(&b, "CIDR ");

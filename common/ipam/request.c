@@ -53,7 +53,7 @@ static void set_error(struct request *q, enum request_error error, const char *m
 
 static void read_families(struct request *q, struct arena *a, const struct service *s)
 {
-        struct ip ip[2] = { 0 };
+        struct ip ip[2] = {};
 
         if (s->cluster_ips.n == 0) {
                 set_error(q, REQUEST_NO_CLUSTER_IPS, "the Service has no cluster IP");
@@ -200,7 +200,7 @@ static void read_current(struct request *q, const struct service *s)
 static void read_record(struct request *q, struct arena *a, const struct service *s)
 {
         const char *text = kv_get(&s->meta.annotations, REQUEST_RECORD_ANNOTATION);
-        struct request list = { .n_ips = 0 }; /* The record has the syntax of a request. */
+        struct request list = {}; /* The record has the syntax of a request. */
 
         if (!text)
                 return;
@@ -253,7 +253,7 @@ static void read_ports(struct request *q, struct arena *a, const struct service 
  * always holds with externalTrafficPolicy Cluster; with Local it requires equal selectors. */
 static const char *backend_key(struct arena *a, const struct service *s)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         if (!s->local_policy)
                 return "";

@@ -103,7 +103,7 @@ bool ipam_get_assignment(const struct ipam *m, const char *key, struct ipam_assi
 {
         const struct ipam_svc *s = ipam_svc_find(m, key);
 
-        *ret = (struct ipam_assignment){ 0 };
+        *ret = (struct ipam_assignment){};
         for (size_t i = 0; s && i < 2 && s->slot[i].alloc; i++) {
                 ret->ips[i] = s->slot[i].alloc->ip;
                 ret->pools[i] = s->slot[i].alloc->pool->spec->name;

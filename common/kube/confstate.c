@@ -89,7 +89,7 @@ struct confstate_cached { /* A decoded ConfigurationState, as cached by the info
 
 static void fill_owners(struct confstate_cached *cached, const cJSON *list)
 {
-        CLEANUP(buf_fini) struct buf owners = BUF_INIT;
+        CLEANUP(buf_fini) struct buf owners = {};
         struct arena *a = cached->meta.arena;
         const cJSON *item;
 
@@ -219,7 +219,7 @@ static void add_owner(struct buf *b, const char *kind, const char *name, const c
 
 static void add_owners(struct buf *b, const struct confstate *c, const struct confstate_cached *cached)
 {
-        CLEANUP(buf_fini) struct buf list = BUF_INIT;
+        CLEANUP(buf_fini) struct buf list = {};
 
         buf_adds(&list, cached ? cached->owners : "");
         if (!has_own_pod(c, cached))
@@ -373,7 +373,7 @@ static void on_done(void *ctx, const struct kube_response *res)
 static void send_write(
         struct confstate *c, const char *method, const char *name, const char *sub, const struct buf *body)
 {
-        CLEANUP(buf_fini) struct buf path = BUF_INIT;
+        CLEANUP(buf_fini) struct buf path = {};
         const struct kube_call call = {
                 .method = method,
                 .body = buf_str(body),
@@ -412,7 +412,7 @@ static enum confstate_action next_action(const struct confstate *c, const struct
 
 static void reconcile(struct confstate *c)
 {
-        CLEANUP(buf_fini) struct buf body = BUF_INIT;
+        CLEANUP(buf_fini) struct buf body = {};
         const struct confstate_cached *cached;
         enum confstate_action action;
 
@@ -503,7 +503,7 @@ DEFINE_CLEANUP(struct confstate, confstate_free);
 
 static void init_names(struct confstate *c, const struct confstate_conf *conf)
 {
-        CLEANUP(buf_fini) struct buf name = BUF_INIT;
+        CLEANUP(buf_fini) struct buf name = {};
 
         buf_adds(&name, conf->node ? "speaker-" : "controller");
         buf_adds(&name, conf->node ? conf->node : "");
@@ -612,7 +612,7 @@ void confstate_annotate(struct confstate *c, const char *key, const char *text)
  * not CONFSTATE_INVALID. */
 static char *format_message(enum confstate_result result, const char *errors)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         size_t len = strlen(errors);
 
         if (len > ERRORS_MAX) {

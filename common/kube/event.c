@@ -155,7 +155,7 @@ static void on_written(void *ctx, const struct kube_response *res)
 
 static int send_write(struct events *ev, struct events_write *w)
 {
-        CLEANUP(buf_fini) struct buf name = BUF_INIT, path = BUF_INIT, body = BUF_INIT;
+        CLEANUP(buf_fini) struct buf name = {}, path = {}, body = {};
         const struct event_entry *e = w->entry;
         bool patch = event_entry_exists(e);
         struct kube_call call = { .method = patch ? "PATCH" : "POST",

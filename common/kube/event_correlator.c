@@ -324,7 +324,7 @@ static void add_entry(struct event_correlator *c, uint64_t now_ms, uint64_t wall
 int event_correlator_record(
         struct event_correlator *c, uint64_t now_ms, uint64_t wall_ns, const struct event_spec *spec)
 {
-        CLEANUP(buf_fini) struct buf key = BUF_INIT;
+        CLEANUP(buf_fini) struct buf key = {};
         struct event_entry *e;
         struct tree_node *node;
         size_t object_len = 0;
@@ -490,7 +490,7 @@ static void add_time(struct buf *out, const char *before, uint64_t ns)
 
 void event_entry_body(const struct event_entry *e, const char *component, const char *host, struct buf *out)
 {
-        CLEANUP(buf_fini) struct buf name = BUF_INIT;
+        CLEANUP(buf_fini) struct buf name = {};
 
         if (e->exists) {
                 buf_addf(out, "{\"count\":%u", e->count);

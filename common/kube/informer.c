@@ -474,7 +474,7 @@ static void prepare_request(struct informer *inf, enum informer_phase phase, str
 
 static int send_request(struct informer *inf)
 {
-        CLEANUP(buf_fini) struct buf url = BUF_INIT;
+        CLEANUP(buf_fini) struct buf url = {};
         enum informer_phase phase = next_phase(inf);
         bool watch = phase == WATCHING;
         struct kube_call call = { .method = "GET",
@@ -821,7 +821,7 @@ static void init_metrics(struct informer *inf)
 
 static void conf_copy(struct informer *inf, const struct informer_conf *conf)
 {
-        CLEANUP(buf_fini) struct buf path = BUF_INIT, query = BUF_INIT;
+        CLEANUP(buf_fini) struct buf path = {}, query = {};
 
         kube_resource_path(&path, conf->type, conf->ns, nullptr, nullptr);
         buf_adds(&query, conf->query ? conf->query : "");

@@ -106,7 +106,7 @@ static void destroy(void *object)
 struct ownpod *ownpod_new(const struct ownpod_conf *conf)
 {
         struct ownpod *p = xcalloc(1, sizeof(*p));
-        CLEANUP(buf_fini) struct buf path = BUF_INIT;
+        CLEANUP(buf_fini) struct buf path = {};
 
         p->kube = conf->kube;
         p->on_uid = conf->on_uid;

@@ -122,7 +122,7 @@ static void append_line(struct curl_slist **list, const char *line)
 
 static void add_header(struct kube_request *r, const char *name, const char *value)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         buf_adds(&b, name);
         buf_adds(&b, value);
@@ -160,7 +160,7 @@ static bool build_headers(struct kube_request *r, const struct kube_transport *t
 
 static bool build_target(struct kube_request *r, const struct kube_transport *t)
 {
-        struct buf url = BUF_INIT;
+        struct buf url = {};
         bool ok;
 
         buf_adds(&url, t->base_url);

@@ -28,7 +28,7 @@ static char *url_part(CURLU *u, CURLUPart part, unsigned flags)
  * and certificate verification use that name. */
 static int set_tls_server_name(struct kube_transport *t, CURLU *u, const char *port, struct err *e)
 {
-        CLEANUP(buf_fini) struct buf to = BUF_INIT, host_header = BUF_INIT;
+        CLEANUP(buf_fini) struct buf to = {}, host_header = {};
         const char *name = t->conf->tls_server_name;
 
         if (curl_url_set(u, CURLUPART_HOST, name, 0) == CURLUE_OK)
@@ -66,7 +66,7 @@ static int set_proxy(struct kube_transport *t, const char *host, const char *por
 static int set_server(struct kube_transport *t, CURLU *u, struct err *e)
 {
         CLEANUP(freep) char *host = nullptr, *port = nullptr;
-        struct buf both = BUF_INIT;
+        struct buf both = {};
         int r;
 
         if (curl_url_set(u, CURLUPART_URL, t->conf->server, 0) == CURLUE_OK) {
@@ -103,7 +103,7 @@ int kube_transport_init(struct kube_transport *ret, const struct kube_conf *conf
                 .creds = creds,
                 .connect_ms = limits->connect_ms,
                 .max_response = limits->max_response };
-        struct buf agent = BUF_INIT;
+        struct buf agent = {};
         CURLU *u = curl_url();
         int r;
 
@@ -151,7 +151,7 @@ void kube_transport_fini(struct kube_transport *t)
         free(t->host_header);
         free(t->user_agent);
         free(t->proxy_userinfo);
-        *t = (struct kube_transport){ .base_url = nullptr };
+        *t = (struct kube_transport){};
 }
 
 /* ---- new curl handles ---- */

@@ -60,7 +60,7 @@ const struct nodereport_bgp *nodereport_bgp_copy_states(struct arena *a, const s
  * UTF-8 become "?", so escaping at most doubles the length. */
 static void put_shortened(struct buf *b, const char *text, size_t max)
 {
-        CLEANUP(buf_fini) struct buf clean = BUF_INIT;
+        CLEANUP(buf_fini) struct buf clean = {};
         size_t len = strlen(text);
 
         while (clean.len < len) {
@@ -119,7 +119,7 @@ static size_t fit_sessions(struct buf *list, const struct nodereport_bgp *bgp, s
 {
         buf_reset(list);
         for (size_t i = 0; i < bgp->n_sessions; i++) {
-                CLEANUP(buf_fini) struct buf entry = BUF_INIT;
+                CLEANUP(buf_fini) struct buf entry = {};
 
                 buf_adds(&entry, i == 0 ? ",\"sessions\":[" : ",");
                 put_session(&entry, &bgp->sessions[i], text_max);
@@ -140,7 +140,7 @@ static int compare_sessions(const void *a, const void *b)
 static void put_sessions(struct buf *b, struct nodereport_bgp *bgp, size_t room)
 {
         static const size_t text_limits[] = { NODEREPORT_TEXT_MAX, 128, 32, 0 };
-        CLEANUP(buf_fini) struct buf list = BUF_INIT;
+        CLEANUP(buf_fini) struct buf list = {};
         size_t n = 0;
 
         if (bgp->n_sessions > 1)

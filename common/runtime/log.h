@@ -55,7 +55,7 @@ void log_fatal(const char *message);
 #define log_at(level, msg, ...) \
         do { \
                 if (log_enabled(level)) { \
-                        const struct log_field fields_[] = { { .key = nullptr }, __VA_ARGS__ }; \
+                        const struct log_field fields_[] = { {}, __VA_ARGS__ }; \
                         log_write(level, __FILE__, __LINE__, "" msg, fields_ + 1, ARRAY_LEN(fields_) - 1); \
                 } \
         } while (0)

@@ -570,7 +570,7 @@ static bool print_batch(struct buf *out, struct metrics_family *printed, struct 
 
 void metrics_print(struct metrics *m, struct buf *out)
 {
-        CLEANUP(buf_fini) struct buf last = BUF_INIT;
+        CLEANUP(buf_fini) struct buf last = {};
         struct metrics_family *f;
 
         pthread_mutex_lock(&m->lock);

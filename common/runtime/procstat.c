@@ -38,7 +38,7 @@ static int count_fds(void)
 
 static double clock_seconds(clockid_t clock)
 {
-        struct timespec t = { 0 };
+        struct timespec t = {};
 
         (void)clock_gettime(clock, &t); /* Cannot fail: the clocks used here exist since Linux 2.6.39. */
         return (double)t.tv_sec + (double)t.tv_nsec / 1e9;

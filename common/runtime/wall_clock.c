@@ -9,7 +9,7 @@
 
 static int64_t read_offset_ms(void)
 {
-        uv_timeval64_t wall = { 0 };
+        uv_timeval64_t wall = {};
 
         (void)uv_gettimeofday(&wall); /* Cannot fail with a valid pointer. */
         return wall.tv_sec * 1000 + wall.tv_usec / 1000 - (int64_t)(uv_hrtime() / 1000000);

@@ -122,7 +122,7 @@ static void update_ips(
 {
         entry->has_address = s != nullptr;
         entry->has_multiple_ips = s && s->n_ingress > 1;
-        entry->ips = s ? service_ips(s) : (struct ip_pair){ 0 };
+        entry->ips = s ? service_ips(s) : (struct ip_pair){};
         entry->bgp_allowed = s ? (uint8_t)announced_service_families(s) : 0;
         if (entry->has_multiple_ips) {
                 CLEANUP(arena_freep) struct arena *arena = arena_new(4096);

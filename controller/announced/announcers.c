@@ -80,7 +80,7 @@ static bool is_current(const struct announced_status *a, const struct announced_
 bool announced_update_l2(const struct announced_status *a, struct announced_entry *entry)
 {
         const struct service *service = entry->l2_statuses.n > 0 ? announced_service(a, entry) : nullptr;
-        struct announced_families families = { 0, 0 };
+        struct announced_families families = {};
         uint32_t nodes_hash = 0;
         bool has_changed;
 
@@ -139,7 +139,7 @@ struct announced_families announced_find_bgp_families(const struct announced_sta
         const struct announced_entry *entry, const struct ip_pair *ips, unsigned wanted)
 {
         const size_t n = count_bgp_statuses(a, entry);
-        struct announced_families families = { 0, 0 };
+        struct announced_families families = {};
 
         for (size_t i = 0; i < n && families.named != wanted; i++)
                 add_bgp_status(&families, a, entry->bgp_statuses.v[i], ips, wanted);
@@ -165,7 +165,7 @@ void announced_add_bgp_nodes(const struct announced_status *a, const struct anno
         const size_t n = count_bgp_statuses(a, entry);
 
         for (size_t i = 0; i < n; i++) {
-                struct announced_families families = { 0, 0 };
+                struct announced_families families = {};
 
                 add_bgp_status(&families, a, entry->bgp_statuses.v[i], &entry->ips, entry->bgp_allowed);
                 if (families.announced & ANNOUNCED_FAMILY(family))

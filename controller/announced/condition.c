@@ -142,7 +142,7 @@ struct patch_announced announced_status_planned(struct announced_status *a, cons
 
 static bool has_conflict(const struct announced_speakers *summary, const struct service *s)
 {
-        struct conflict_history h = { .n = 0 };
+        struct conflict_history h = {};
 
         if (summary->n_conflicts > 0)
                 plan_conflict_history(&h, s);

@@ -105,7 +105,7 @@ static void record_result(
 static struct str_list find_bgp_nodes(
         const struct announced_status *a, const struct announced_address *address, struct arena *arena)
 {
-        struct str_list nodes = { .n = 0 };
+        struct str_list nodes = {};
         size_t capacity = 0;
 
         TREE_FOREACH (n, &address->claims)
@@ -134,7 +134,7 @@ static void check_claims(struct announced_status *a, const struct announced_addr
         if (has_local_policy) /* The nodes matter only for that policy. */
                 input.bgp_nodes = find_bgp_nodes(a, address, arena);
         TREE_FOREACH (n, &address->claims) {
-                CLEANUP(buf_fini) struct buf message = BUF_INIT;
+                CLEANUP(buf_fini) struct buf message = {};
                 const struct str_list l2_nodes = announced_l2_nodes(a, claim_at(n)->entry, arena);
                 const char *reason = delivery_check(&input, s++, &l2_nodes, &message);
 
@@ -215,7 +215,7 @@ static void clear_claim(struct announced_status *a, struct announced_claim *c)
         set_needs_slices(a, c, false);
         tree_remove(&address->claims, &c->node);
         free(c->message);
-        *c = (struct announced_claim){ .address = nullptr };
+        *c = (struct announced_claim){};
         if (address->claims.n > 0) {
                 enqueue(a, address);
                 return;
@@ -288,7 +288,7 @@ void announced_delivery_mark_dirty(struct announced_status *a, struct announced_
 
 struct announced_delivery_result announced_delivery_get(const struct announced_entry *entry)
 {
-        struct announced_delivery_result result = { .reason = nullptr };
+        struct announced_delivery_result result = {};
 
         for (size_t f = 0; entry->delivery && f < ARRAY_LEN(entry->delivery->claims); f++) {
                 const struct announced_claim *c = &entry->delivery->claims[f];

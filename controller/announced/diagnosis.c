@@ -199,7 +199,7 @@ static bool is_premature(const struct announced_status *a, const struct announce
 static void publish(
         struct announced_status *a, struct announced_entry *entry, const struct announced_result *diagnosis)
 {
-        CLEANUP(buf_fini) struct buf key = BUF_INIT;
+        CLEANUP(buf_fini) struct buf key = {};
         const bool is_same = entry->diagnosis && strcmp(entry->diagnosis->reason, diagnosis->reason) == 0 &&
                 strcmp(entry->diagnosis->message, diagnosis->message) == 0;
 
@@ -255,7 +255,7 @@ static void diagnose_entry(
 
 static uint64_t thread_cpu_ms(void)
 {
-        struct timespec t = { 0 };
+        struct timespec t = {};
 
         /* Measure CPU time, not elapsed time, so that other processes on the same CPU do not cut a batch short. */
         (void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);

@@ -75,5 +75,5 @@ void announced_objects_remove(struct announced_objects *l, const struct object *
 void announced_objects_clear(struct announced_objects *l)
 {
         free(l->v);
-        *l = (struct announced_objects){ .n = 0 };
+        *l = (struct announced_objects){};
 }

@@ -105,7 +105,7 @@ void announced_slices_close(struct announced_status *a)
 
 static int open_informer(struct announced_status *a, const struct announced_slices_scope *scope)
 {
-        CLEANUP(buf_fini) struct buf selector = BUF_INIT;
+        CLEANUP(buf_fini) struct buf selector = {};
         struct informer_conf conf = { .type = &resource_endpoint_slices,
                 .ns = scope->ns,
                 .decode = endpointslice_decode,
@@ -189,7 +189,7 @@ static void start_watching(struct announced_status *a)
 
 static void adapt_watch(struct announced_status *a)
 {
-        struct announced_slices_scope scope = { .n = 0 };
+        struct announced_slices_scope scope = {};
 
         a->slices.is_outdated = false;
         find_scope(a, &scope);

@@ -32,7 +32,7 @@ void announced_spread_update(
 {
         const struct service *now = spread_group_name(service) ? service : nullptr;
         CLEANUP(object_freep) struct object *old = entry->spread_member;
-        struct announced_spread_members affected = { .n = 0 };
+        struct announced_spread_members affected = {};
 
         spread_groups_each_dependent(&s->groups, service_of(old), collect, &affected);
         spread_groups_update(&s->groups, service_of(old), now, s->lb_class);

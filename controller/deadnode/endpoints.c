@@ -58,7 +58,7 @@ static void add_pods(struct dead_pod_list *l, const struct dead_endpoints_input 
 
 void dead_endpoints_select(struct dead_pod_list *ret, struct arena *a, const struct dead_endpoints_input *in)
 {
-        struct dead_pod_list all = { .n = 0 };
+        struct dead_pod_list all = {};
         size_t capacity = 1;
 
         for (size_t i = 0; i < in->n_slices; i++)

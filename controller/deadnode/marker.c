@@ -174,7 +174,7 @@ static void finish(struct dead_marker *m, bool retry)
                 node_probe_fini(&a->reporter_probes[i]);
         (void)arena_free(a->arena);
         (void)object_free(a->node);
-        *a = (struct dead_attempt){ .node = nullptr };
+        *a = (struct dead_attempt){};
 }
 
 /* ---- patches ---- */
@@ -209,7 +209,7 @@ static void on_patched(void *ctx, const struct kube_response *res)
  * taken the name. */
 static int send_patch(struct dead_marker *m, struct dead_patch *p)
 {
-        CLEANUP(buf_fini) struct buf path = BUF_INIT, body = BUF_INIT;
+        CLEANUP(buf_fini) struct buf path = {}, body = {};
         char when[32];
 
         kube_path(&path, "", "v1", p->pod->ns, "pods", p->pod->name, "status");

@@ -245,15 +245,15 @@ static void set_write_method(struct kube_call *call, struct leader_lock_op op)
 static int send_op(struct elector *el, struct leader_lock_op op)
 {
         static const char *const resources[] = { "leases", "configurationstates", "ipaddresspools", "pods" };
-        CLEANUP(buf_fini) struct buf path = BUF_INIT;
-        CLEANUP(buf_fini) struct buf body = BUF_INIT;
+        CLEANUP(buf_fini) struct buf path = {};
+        CLEANUP(buf_fini) struct buf body = {};
         bool on_lease = op.target == LEADER_LOCK_ON_LEASE;
         struct kube_call call = { .urgent = true,
                 .separate_connection = true,
                 .on_done = on_done,
                 .ctx = el,
                 .resource = resources[op.target] };
-        uv_timeval64_t wall = { 0 };
+        uv_timeval64_t wall = {};
 
         assert(!el->request && !el->closer.closing);
         (void)uv_gettimeofday(&wall); /* Cannot fail with a valid pointer. */

@@ -99,7 +99,7 @@ static void parse_record(struct lease_record *record, const cJSON *json)
 {
         const cJSON *spec = json_at(json, "spec");
 
-        *record = (struct lease_record){ .duration_s = 0 };
+        *record = (struct lease_record){};
         read_text(record->holder, sizeof(record->holder), spec, "holderIdentity");
         read_text(record->renew_time, sizeof(record->renew_time), spec, "renewTime");
         read_text(record->acquire_time, sizeof(record->acquire_time), spec, "acquireTime");
@@ -137,7 +137,7 @@ static void evaluate_observed(struct lease *l, uint64_t now_ms)
 
 void lease_observe(struct lease *l, const cJSON *json, uint64_t now_ms)
 {
-        struct lease_record record = { .duration_s = 0 };
+        struct lease_record record = {};
         bool exists = json != nullptr, changed;
         uint64_t expiry_ms;
 

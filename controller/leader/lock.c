@@ -512,7 +512,7 @@ struct leader_lock_op leader_lock_next(struct leader_lock *l, uint64_t now_ms, u
 void leader_lock_format_body(struct leader_lock *l, struct leader_lock_op op, struct buf *out, const char *ns,
         uint64_t now_ms, int64_t wall_us)
 {
-        CLEANUP(buf_fini) struct buf record = BUF_INIT;
+        CLEANUP(buf_fini) struct buf record = {};
 
         assert(op.action == LEASE_CREATE || op.action == LEASE_UPDATE);
         assert(op.target == LEADER_LOCK_ON_LEASE || op.target == LEADER_LOCK_ON_CONFSTATE);

@@ -101,7 +101,7 @@ struct drift_write drift_describe_write(
         const struct plan_condition *c = p->condition;
         const uint32_t absent = hash_condition(nullptr, "");
         const bool annotations_differ = p->pool_differs || p->record_differs;
-        struct drift_write w = { .reverted = 0 };
+        struct drift_write w = {};
 
         if (p->ingress_differs)
                 w.content[DRIFT_INGRESS] = hash_entries(p->ingress, p->n_ingress);

@@ -31,7 +31,7 @@ static enum service_limit exceeded_limit(const struct oversized_services *o, con
 void oversized_on_service(struct oversized_services *o, const struct object *old, const struct object *now)
 {
         const enum service_limit before = exceeded_limit(o, old), after = exceeded_limit(o, now);
-        CLEANUP(buf_fini) struct buf key = BUF_INIT;
+        CLEANUP(buf_fini) struct buf key = {};
 
         if (after == before)
                 return;

@@ -72,7 +72,7 @@ void pending_events_log_plan(const char *service, const struct plan *p)
         static const enum log_level levels[] = { LOG_DEBUG, LOG_INFO, LOG_WARN, LOG_ERROR };
 
         for (size_t i = 0; i < p->n_logs; i++) {
-                CLEANUP(buf_fini) struct buf ips = BUF_INIT;
+                CLEANUP(buf_fini) struct buf ips = {};
                 const struct plan_log *l = &p->logs[i];
                 struct log_field f[8];
                 size_t n = 0;

@@ -264,7 +264,7 @@ static void on_written(void *ctx, const struct writer_response *response)
         if (response->result == WRITER_DONE) {
                 sync->denied_until_ms = 0;
                 permission_note_granted(&sync->permission);
-                item->rejection_limit = (struct log_limit){ 0 };
+                item->rejection_limit = (struct log_limit){};
                 check_response(item, response);
         } else { /* The write failed, so no watch event will follow. */
                 free(item->rv);
@@ -329,7 +329,7 @@ static void note_write(struct cr_sync_item *item)
 
 static void reconcile_item(struct cr_sync_item *item, const struct object *o)
 {
-        CLEANUP(buf_fini) struct buf body = BUF_INIT;
+        CLEANUP(buf_fini) struct buf body = {};
         struct cr_sync *sync = item->sync;
         uint64_t now_ms = now(sync);
 
@@ -412,7 +412,7 @@ void cr_sync_enqueue(struct cr_sync *sync, const char *name, bool desired_change
                  * apply. */
                 (void)snprintf(item->uid, sizeof(item->uid), "%s", o->uid);
                 item->last_write_ms = item->drift_reverted_ms = 0;
-                item->rejection_limit = (struct log_limit){ 0 };
+                item->rejection_limit = (struct log_limit){};
                 item->consecutive_writes = 0;
                 item->due_ms = UINT64_MAX;
         }

@@ -39,7 +39,7 @@ struct l2adv_status {
 
 void l2adv_status_end_batch(struct l2adv_status *s)
 {
-        s->snapshot = (struct diagnose_l2adv_input){ .pools = nullptr };
+        s->snapshot = (struct diagnose_l2adv_input){};
 }
 
 /* Returns the snapshot of the current batch, which is built on first use. */
@@ -93,7 +93,7 @@ static int problem_cmp(struct tree_node *a, struct tree_node *b)
 static bool is_new_problem(struct l2adv_status *s, const char *kind, const char *name,
         const struct diagnose_l2adv_result *result)
 {
-        CLEANUP(buf_fini) struct buf key = BUF_INIT;
+        CLEANUP(buf_fini) struct buf key = {};
         uint64_t hash = fnv_text(FNV_BASIS, result->message);
         struct tree_node *n;
         struct logged_problem *problem;
@@ -217,7 +217,7 @@ static bool build_patch(void *ctx, const struct object *o, bool extended, struct
         const char *spec_error = l2adv_config_error(l);
         struct patch_condition desired[2];
         struct diagnose_l2adv_result result;
-        uv_timeval64_t wall = { 0 };
+        uv_timeval64_t wall = {};
 
         if (s->speakers_pending && l->interfaces.n > 0)
                 /* l2adv_status_enqueue_with_ifaces() enqueues the object again once the interfaces are

@@ -135,7 +135,7 @@ static bool build_patch(void *ctx, const struct object *o, bool extended, struct
         struct diagnose_l2adv_result advertised, valid = { .ok = true, .reason = "Valid" };
         struct pool_status_entry *entry = entry_find(p, o->name);
         struct ipam_pool_info info;
-        uv_timeval64_t wall = { 0 };
+        uv_timeval64_t wall = {};
 
         if (!ipam_pool_get(p->conf.ipam, o->name, &info))
                 return false;

@@ -286,7 +286,7 @@ static void on_written(void *ctx, const struct kube_response *res)
 static int send_request(struct writer_job *j, const char *method, const char *verb, const char *type,
         const char *body, size_t len, void (*on_done)(void *, const struct kube_response *))
 {
-        CLEANUP(buf_fini) struct buf path = BUF_INIT;
+        CLEANUP(buf_fini) struct buf path = {};
         struct kube_call call = { .method = method,
                 .content_type = type,
                 .body = body,
@@ -498,7 +498,7 @@ bool writer_has_capacity(const struct writer *w)
 
 int writer_send(struct writer *w, struct writer_job **ret, const struct writer_call *call)
 {
-        CLEANUP(buf_fini) struct buf path = BUF_INIT;
+        CLEANUP(buf_fini) struct buf path = {};
         struct writer_job *j;
 
         if (w->stopped)

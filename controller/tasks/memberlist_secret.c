@@ -127,12 +127,12 @@ static int generate_key_value(char out[static 4 * KEY_TEXT_LEN])
 
 static int create_secret(struct memberlist_secret *s)
 {
-        CLEANUP(buf_fini) struct buf path = BUF_INIT;
-        CLEANUP(buf_fini) struct buf body = BUF_INIT;
+        CLEANUP(buf_fini) struct buf path = {};
+        CLEANUP(buf_fini) struct buf body = {};
         struct kube_call call = {
                 .method = "POST", .on_done = on_created, .verb = "create", .resource = "secrets"
         };
-        char value[4 * KEY_TEXT_LEN] = { 0 };
+        char value[4 * KEY_TEXT_LEN] = {};
         int r = generate_key_value(value);
 
         buf_adds(&body, "{\"apiVersion\":\"v1\",\"kind\":\"Secret\",\"metadata\":{\"name\":");
@@ -194,7 +194,7 @@ static void on_deployment(void *ctx, const struct kube_response *res)
 
 static int get_deployment(struct memberlist_secret *s)
 {
-        CLEANUP(buf_fini) struct buf path = BUF_INIT;
+        CLEANUP(buf_fini) struct buf path = {};
         struct kube_call call = {
                 .method = "GET", .on_done = on_deployment, .verb = "get", .resource = "deployments"
         };
@@ -237,7 +237,7 @@ static void on_listed(void *ctx, const struct kube_response *res)
 
 static void list_secret(struct memberlist_secret *s)
 {
-        CLEANUP(buf_fini) struct buf path = BUF_INIT;
+        CLEANUP(buf_fini) struct buf path = {};
         struct kube_call call = {
                 .method = "GET", .on_done = on_listed, .verb = "list", .resource = "secrets"
         };

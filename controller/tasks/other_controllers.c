@@ -84,7 +84,7 @@ static void report_controller(struct other_controllers *task, const struct objec
 {
         const struct event_object other_pod = { "v1", "Pod", o->ns, o->name, o->uid };
         const struct event_object own_pod = { "v1", "Pod", task->conf.ns, task->conf.pod, task->conf.uid };
-        CLEANUP(buf_fini) struct buf name = BUF_INIT;
+        CLEANUP(buf_fini) struct buf name = {};
 
         events_record(task->conf.events, &other_pod, EVENT_WARNING, "AnotherController",
                 "%s/%s also assigns IPs in this cluster: " REMEDY, task->conf.ns, task->conf.pod);

@@ -421,7 +421,7 @@ static int generate_leaf(
 int cert_generate(struct cert_set *ret, const struct cert_set *old, enum cert_renewal renewal,
         const struct cert_params *params, uint64_t serial)
 {
-        CLEANUP(cert_set_fini) struct cert_set s = CERT_SET_INIT;
+        CLEANUP(cert_set_fini) struct cert_set s = {};
         CLEANUP(x509_freep) X509 *ca = nullptr;
         CLEANUP(pkey_freep) EVP_PKEY *ca_key = nullptr;
         int r;
@@ -436,6 +436,6 @@ int cert_generate(struct cert_set *ret, const struct cert_set *old, enum cert_re
         if (r < 0)
                 return r;
         *ret = s;
-        s = (struct cert_set)CERT_SET_INIT;
+        s = (struct cert_set){};
         return 0;
 }

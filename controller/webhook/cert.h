@@ -17,7 +17,6 @@ struct cert_set { /* Owned PEM strings; nullptr if absent. */
         char *ca_key;
         char *tls_crt, *tls_key;
 };
-#define CERT_SET_INIT { 0 }
 
 void cert_set_fini(struct cert_set *s); /* Wipes and frees the strings. Safe to call twice. */
 struct cert_set cert_set_copy(const struct cert_set *from);

@@ -58,7 +58,7 @@ int cert_objects_secret_decode(struct object **ret, const cJSON *json)
 struct cert_set cert_objects_secret_certs(const struct object *o)
 {
         const struct cert_objects_secret *s = (const struct cert_objects_secret *)o;
-        struct cert_set set = CERT_SET_INIT;
+        struct cert_set set = {};
 
         if (!s)
                 return set;
@@ -146,7 +146,7 @@ int cert_objects_crd_decode(struct object **ret, const cJSON *json)
 bool cert_objects_bundles_match(const struct object *o, const char *ca_crt)
 {
         const struct cert_objects_bundles *b = (const struct cert_objects_bundles *)o;
-        CLEANUP(buf_fini) struct buf expected = BUF_INIT;
+        CLEANUP(buf_fini) struct buf expected = {};
 
         add_base64(&expected, ca_crt);
         for (size_t i = 0; i < b->n; i++)

@@ -217,7 +217,7 @@ static void on_written(void *ctx, const struct kube_response *res)
 static int send_body(struct cert_rotator *rotator, enum cert_target target, const char *method,
         const char *type, const struct buf *body)
 {
-        CLEANUP(buf_fini) struct buf path = BUF_INIT;
+        CLEANUP(buf_fini) struct buf path = {};
         struct kube_call call = { .method = method,
                 .content_type = type,
                 .body = buf_str(body),
@@ -249,7 +249,7 @@ static void wipe_buf(struct buf *b)
 
 static void write_secret(struct cert_rotator *rotator, const struct cert_set *set)
 {
-        CLEANUP(wipe_buf) struct buf body = BUF_INIT;
+        CLEANUP(wipe_buf) struct buf body = {};
         const struct object *o = cached_object(rotator, SECRET);
         int r;
 
@@ -261,7 +261,7 @@ static void write_secret(struct cert_rotator *rotator, const struct cert_set *se
 
 static void write_bundle(struct cert_rotator *rotator, enum cert_target target, const char *ca_crt)
 {
-        CLEANUP(buf_fini) struct buf body = BUF_INIT;
+        CLEANUP(buf_fini) struct buf body = {};
         const struct object *o = cached_object(rotator, target);
         int r;
 

@@ -206,7 +206,7 @@ int convert_review(struct buf *out, const char *body, size_t len, struct err *e)
 {
         CLEANUP(json_deletep) cJSON *review = nullptr;
         const cJSON *request = nullptr, *list = nullptr;
-        struct err failure = { 0 };
+        struct err failure = {};
         const char *version, *uid;
         int r;
 

@@ -279,7 +279,7 @@ static void add_warning(struct webhook_review *review, const struct pool_warning
                         { "allows the former IPs of Services", "to give them back, run" },
                         { "allows the former IPs of Services", "to give them back, run" } },
         };
-        CLEANUP(buf_fini) struct buf names = BUF_INIT;
+        CLEANUP(buf_fini) struct buf names = {};
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
         const size_t n = w->services.n, form = (size_t)(n > 1) + (n > NAMES_MAX);
         const char *command =

@@ -75,7 +75,7 @@ static void deny(struct webhook_review *review, const struct buf *reason)
 
 void webhook_protect_pool(struct webhook_review *review, const struct webhook_snapshot *snapshot)
 {
-        CLEANUP(buf_fini) struct buf names = BUF_INIT, reason = BUF_INIT;
+        CLEANUP(buf_fini) struct buf names = {}, reason = {};
 
         if (!webhook_changes_protected_pool(review))
                 return;

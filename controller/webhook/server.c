@@ -167,7 +167,7 @@ static void reply_error(struct webhook_server *w, struct http_server_request *r,
         const char *message, uint64_t started_ns)
 {
         int status = http_status_of(code);
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
 
         if (log_limit_ok(&w->log_limit, uv_now(w->loop), LOG_INTERVAL_MS, nullptr))
                 log_warn("cannot process a webhook request", F_STR("webhook", path), F_STR("error", message));
@@ -205,14 +205,14 @@ static void log_result(const struct webhook_review *review)
 /* Validates the request, sends the response and frees @req, which must not be in a waiting list. */
 static void respond(struct webhook_request *req)
 {
-        const struct object **owned[WEBHOOK_N_KINDS] = { nullptr };
+        const struct object **owned[WEBHOOK_N_KINDS] = {};
         struct webhook_server *w = req->w;
         struct webhook_snapshot snapshot = { .ns = w->conf.ns,
                 .lb_class = w->conf.lb_class,
                 .speakers_disabled = w->conf.speakers_disabled,
                 .bgp_disabled = w->conf.bgp_disabled,
                 .now_s = (int64_t)time(nullptr) };
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         unsigned wanted =
                 webhook_review_required_kinds(req->review) | WEBHOOK_OPTIONAL_KINDS | WEBHOOK_CACHED_KINDS;
 
@@ -364,7 +364,7 @@ static void handle_conversion(struct webhook_server *w, struct http_server_reque
         size_t len, uint64_t started_ns)
 {
         CLEANUP(buf_fini) struct buf out = { .max = BODIES_MAX };
-        struct err e = { 0 };
+        struct err e = {};
         int code = convert_review(&out, body, len, &e);
 
         if (code < 0) {
@@ -380,7 +380,7 @@ static void on_request(void *ctx, struct http_server_request *r)
         struct webhook_server *w = ctx;
         uint64_t started_ns = uv_hrtime();
         struct webhook_request *req = nullptr;
-        struct err e = { 0 };
+        struct err e = {};
         size_t len;
         const char *body = http_server_body(r, &len);
         int code;
@@ -458,7 +458,7 @@ static void start_listening(struct webhook_server *w)
                 .on_abort = on_request_aborted,
                 .ctx = w,
                 .reg = kube_metrics(w->conf.kube) };
-        struct err e = { 0 };
+        struct err e = {};
         int r;
 
         w->listen_ms = UINT64_MAX;
@@ -488,7 +488,7 @@ static void on_cert(void *ctx, const char *crt, const char *key)
 {
         struct webhook_server *w = ctx;
         struct http_server_tls tls;
-        struct err e = { 0 };
+        struct err e = {};
 
         wipe(&w->crt);
         wipe(&w->key);

@@ -19,7 +19,7 @@
 static void validate_overlap(
         struct webhook_review *review, struct pool *p, const struct webhook_object_list *pools)
 {
-        CLEANUP(overlap_fini) struct overlap o = { 0 };
+        CLEANUP(overlap_fini) struct overlap o = {};
 
         if (!pools->known)
                 return;
@@ -112,7 +112,7 @@ static void collect_subnets(struct pool_lint_subnets *subnets, const struct webh
 static void warn_about_entries(
         struct webhook_review *review, const struct pool *p, const struct webhook_snapshot *snapshot)
 {
-        CLEANUP(pool_lint_subnets_fini) struct pool_lint_subnets subnets = { .v = nullptr };
+        CLEANUP(pool_lint_subnets_fini) struct pool_lint_subnets subnets = {};
         char text[POOL_LINT_TEXT_MAX];
         size_t n = 0;
 

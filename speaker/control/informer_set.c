@@ -49,7 +49,7 @@ static void on_decode_error(void *ctx, const char *ns, const char *name, const c
 static void log_ongoing_outage(uv_timer_t *t)
 {
         struct informer_set *s = container_of(t, struct informer_set, outage_log_timer);
-        CLEANUP(buf_fini) struct buf names = BUF_INIT;
+        CLEANUP(buf_fini) struct buf names = {};
 
         for (size_t i = 0; i < s->n; i++)
                 if (s->entries[i].failing)

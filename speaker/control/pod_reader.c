@@ -70,7 +70,7 @@ static int decode_list(struct pod_reader_list *l, const struct kube_response *re
 
 static void report(const struct pod_reader *r, const char *node, const struct kube_response *res)
 {
-        CLEANUP(list_fini) struct pod_reader_list l = { .n = 0 };
+        CLEANUP(list_fini) struct pod_reader_list l = {};
         const int code = decode_list(&l, res);
         const struct pod *pod;
 
@@ -164,7 +164,7 @@ static bool select_own(struct buf *path, const struct pod_reader *r)
 
 void pod_reader_read_own(struct pod_reader *r)
 {
-        CLEANUP(buf_fini) struct buf path = BUF_INIT;
+        CLEANUP(buf_fini) struct buf path = {};
         bool started;
 
         assert(!r->closer.closing);
@@ -185,7 +185,7 @@ static bool may_read(const struct pod_reader *r, const char *node)
 
 void pod_reader_read_node(struct pod_reader *r, const char *node)
 {
-        CLEANUP(buf_fini) struct buf path = BUF_INIT;
+        CLEANUP(buf_fini) struct buf path = {};
 
         assert(!r->closer.closing);
         if (node[0] == '\0')

@@ -109,7 +109,7 @@ static void on_daemon_set(void *ctx, const struct kube_response *res)
 
 static void read_daemon_set(struct successor_lookup *l)
 {
-        CLEANUP(buf_fini) struct buf path = BUF_INIT;
+        CLEANUP(buf_fini) struct buf path = {};
         const char *name = l->pod ? pod_of(l->pod)->daemon_set : "";
         const uint64_t now_ms = uv_now(kube_loop(l->conf.kube));
         const bool is_due = name[0] != '\0' && !l->has_asked_for_daemon_set && now_ms < l->deadline_ms;

@@ -61,8 +61,8 @@ static void retry_read(struct key_rotation *kr, const char *error)
 
 static void apply_secret(struct key_rotation *kr)
 {
-        struct keyring fresh = { .n = 0 };
-        struct err e = { 0 };
+        struct keyring fresh = {};
+        struct err e = {};
         int r;
 
         r = config_files_load_key(&fresh, kr->conf.dir, &e);
@@ -103,7 +103,7 @@ static void on_secret_changed(uv_fs_poll_t *h, int status, const uv_stat_t *prev
 
 int key_rotation_start(struct key_rotation *kr, uv_loop_t *loop, const struct key_rotation_conf *conf)
 {
-        CLEANUP(buf_fini) struct buf path = BUF_INIT;
+        CLEANUP(buf_fini) struct buf path = {};
 
         buf_addf(&path, "%s/secretkey", conf->dir);
         kr->conf = *conf;

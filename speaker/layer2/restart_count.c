@@ -54,7 +54,7 @@ static void write_text(const char *path, const char *text)
 
 unsigned restart_count_record(const char *state_file_path, uint64_t now_s)
 {
-        CLEANUP(buf_fini) struct buf path = BUF_INIT;
+        CLEANUP(buf_fini) struct buf path = {};
         char text[TEXT_MAX];
         unsigned starts;
 

@@ -25,7 +25,7 @@ struct node_reporter {
 static void on_timer(uv_timer_t *t)
 {
         struct node_reporter *nr = container_of(t, struct node_reporter, timer);
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         nodereport_encode(&b, &nr->report);
         if (nr->last_text && strcmp(nr->last_text, buf_str(&b)) == 0)

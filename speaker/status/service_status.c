@@ -377,7 +377,7 @@ static int send_request(struct service_status_writer *w, struct kube_request **r
         const char *name, const char *sub, const struct buf *body,
         void (*on_done)(void *ctx, const struct kube_response *res), void *ctx)
 {
-        CLEANUP(buf_fini) struct buf path = BUF_INIT;
+        CLEANUP(buf_fini) struct buf path = {};
         bool is_patch = strcmp(method, "PATCH") == 0;
         const char *other_verb = name ? "delete" : "create";
         struct kube_call call = {
@@ -482,7 +482,7 @@ static void on_deleted(void *ctx, const struct kube_response *res)
  * delivers the object and it is reconciled like any other. */
 static void on_created(void *ctx, const struct kube_response *res)
 {
-        CLEANUP(buf_fini) struct buf name = BUF_INIT, body = BUF_INIT;
+        CLEANUP(buf_fini) struct buf name = {}, body = {};
         struct service_status_entry *e = ctx;
         struct service_status_writer *w = e->w;
         int code = denied_classify_write(w->kube, &w->permissions[ACTION_CREATE], res);
@@ -507,7 +507,7 @@ static void on_created(void *ctx, const struct kube_response *res)
 
 static int start_action(struct service_status_entry *e, enum service_status_action action)
 {
-        CLEANUP(buf_fini) struct buf body = BUF_INIT;
+        CLEANUP(buf_fini) struct buf body = {};
         const struct status_object_desired desired = desired_of(e);
         struct service_status_writer *w = e->w;
         const char *name = e->cached ? e->cached->name : nullptr;

@@ -74,7 +74,7 @@ static void on_done(void *ctx, const struct kube_response *res)
 
 static void add_query(struct buf *b, const struct status_sweep_conf *conf, const char *node)
 {
-        CLEANUP(buf_fini) struct buf selector = BUF_INIT;
+        CLEANUP(buf_fini) struct buf selector = {};
 
         buf_addf(&selector, "metallb.io/node!=%s", node);
         for (size_t i = 0; i < conf->n_services; i++)
@@ -91,7 +91,7 @@ static void add_query(struct buf *b, const struct status_sweep_conf *conf, const
 int status_sweep_start(struct status_sweep **ret, const struct status_sweep_conf *conf)
 {
         CLEANUP(status_sweep_freep) struct status_sweep *s = xcalloc(1, sizeof(*s));
-        CLEANUP(buf_fini) struct buf path = BUF_INIT;
+        CLEANUP(buf_fini) struct buf path = {};
         int r;
 
         s->conf = *conf;

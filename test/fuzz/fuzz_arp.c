@@ -53,8 +53,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                 require(memcmp(out, exact, 42) == 0);
                 require(arp_parse(&again, out, sizeof(out)) == 0 && memcmp(&m, &again, sizeof(m)) == 0);
         } else {
-                require(arp_classify(&(struct frame_info){ .target.family = 0 }, exact, size, local_mac) ==
-                        FRAME_MALFORMED);
+                require(arp_classify(&(struct frame_info){}, exact, size, local_mac) == FRAME_MALFORMED);
         }
         check_reply(exact, size);
         free(exact);

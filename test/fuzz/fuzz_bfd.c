@@ -65,7 +65,7 @@ static void run(struct bfd_session *s, uint64_t now_ms)
         require(bfd_session_deadline(s) > now_ms);
         require(s->up_events - s->down_events == (s->state == BFD_UP));
         if (s->state != BFD_ADMIN_DOWN)
-                bfd_problem_describe(problem, s, &(struct bfd_observations){ 0 }, now_ms);
+                bfd_problem_describe(problem, s, &(struct bfd_observations){}, now_ms);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -113,7 +113,7 @@ static void resolve(struct fixture *f)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
         CLEANUP(json_deletep) cJSON *list = nullptr;
-        struct fixture f = { .conf = nullptr };
+        struct fixture f = {};
         const cJSON *item;
 
         if (size > 16384 || json_parse_all(&list, (const char *)data, size) < 0)

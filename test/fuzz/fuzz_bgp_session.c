@@ -60,9 +60,9 @@ static struct bgp_link link_of(const struct run *r, uint8_t bits)
 
 static size_t check_output(struct run *r)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         enum bgp_fsm_state state = bgp_session_state(r->s);
-        struct bgp_framer framer = { 0 };
+        struct bgp_framer framer = {};
         struct bgp_reader sent;
         struct bgp_message m;
         struct bgp_error e;
@@ -87,7 +87,7 @@ static void receive(struct run *r, const void *data, size_t len)
 /* Adds a valid header, unless @type is 0. */
 static void receive_input(struct run *r, uint8_t type)
 {
-        CLEANUP(buf_fini) struct buf data = BUF_INIT;
+        CLEANUP(buf_fini) struct buf data = {};
         struct bgp_reader body = bgp_read_sized(&r->input, 1);
 
         if (type == 0) {
@@ -112,7 +112,7 @@ static void tick(struct run *r)
 /* Does what a healthy router would do next. */
 static void advance(struct run *r, uint8_t bits)
 {
-        CLEANUP(buf_fini) struct buf data = BUF_INIT;
+        CLEANUP(buf_fini) struct buf data = {};
         const struct bgp_link link = link_of(r, bits);
         const struct bgp_open open = { 1, bits & 32, 1,
                 { .families = bits & 3,

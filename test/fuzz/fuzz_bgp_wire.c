@@ -10,7 +10,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void check_open(struct bgp_reader body)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         struct bgp_open open, again;
         struct bgp_error e;
 
@@ -32,7 +32,7 @@ static void check_open(struct bgp_reader body)
 static void check_notification(struct bgp_reader body)
 {
         struct bgp_error e = bgp_notification_decode(body);
-        struct bgp_failure failure = bgp_failure_received(&e, &(struct bgp_open){ 0 });
+        struct bgp_failure failure = bgp_failure_received(&e, &(struct bgp_open){});
         const uint8_t *text = (const uint8_t *)failure.text;
         size_t len = strlen(failure.text);
 

@@ -14,7 +14,7 @@ static void read_archive(const char *bytes, size_t len)
         struct tar_reader reader = { .bytes = bytes, .len = len };
         struct snapshot s = SNAPSHOT_INIT;
         struct tar_entry entry;
-        struct err e = { 0 };
+        struct err e = {};
         int r = bug_report_read(&s, bytes, len, &e);
 
         if (r < 0 && e.text[0] == '\0')
@@ -27,7 +27,7 @@ static void read_archive(const char *bytes, size_t len)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-        CLEANUP(buf_fini) struct buf archive = BUF_INIT;
+        CLEANUP(buf_fini) struct buf archive = {};
 
         (void)tar_is_archive((const char *)data, size);
         read_archive((const char *)data, size);

@@ -20,7 +20,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static char *input_to_pem(const uint8_t *data, size_t size)
 {
-        struct buf b = BUF_INIT;
+        struct buf b = {};
         unsigned char line[65];
 
         if (size == 0 || data[0] != 0x30) {
@@ -57,7 +57,7 @@ static void check_secret_round_trip(const struct cert_set *s)
 {
         CLEANUP(object_freep) struct object *o = nullptr;
         CLEANUP(json_deletep) cJSON *json = nullptr;
-        struct buf body = BUF_INIT;
+        struct buf body = {};
         struct cert_set back;
 
         cert_objects_secret_body(&body, "ns", "name", nullptr, s);
@@ -74,7 +74,7 @@ static void check_tls_context(const char *pem)
         struct tlsctx_config *config = tlsctx_config_new(&tls);
         int64_t begin_s, end_s;
         SSL_CTX *ctx = nullptr;
-        struct err e = { 0 };
+        struct err e = {};
 
         if (tlsctx_new(&ctx, config, &e) == 0)
                 tlsctx_validity(ctx, &begin_s, &end_s);

@@ -11,7 +11,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
         CLEANUP(freep) char *text = size > 0 ? strndup((const char *)data, size) : nullptr;
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         struct conflict_history parsed, again;
 
         conflict_history_parse(&parsed, text ? text : "");

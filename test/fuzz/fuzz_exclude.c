@@ -15,7 +15,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                 "br\xc3\xbc\xff", "" };
         char *exact = malloc(size ? size : 1);
         struct exclude *x = nullptr;
-        struct err e = { 0 };
+        struct err e = {};
         unsigned first = 0, again = 0;
 
         if (!exact)

@@ -38,7 +38,7 @@ static void require_same_msg(const struct memberlist_msg *a, const struct member
 
 static void check_msg(const uint8_t *bytes, size_t n)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT, twice = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {}, twice = {};
         struct memberlist_msg m, back;
         size_t used;
         int r = memberlist_msg_decode(&m, bytes, n);
@@ -70,8 +70,8 @@ static void check_push_pull(const uint8_t *bytes, size_t n)
         require(head.n_entries <= MEMBERLIST_NODES_MAX && head.user_len <= MEMBERLIST_PUSH_PULL_MAX &&
                 r.offset <= n);
         for (size_t i = 0; i < head.n_entries && memberlist_entry_decode(&e, &r) == 0; i++) {
-                CLEANUP(buf_fini) struct buf out = BUF_INIT;
-                struct memberlist_reader again = { 0 };
+                CLEANUP(buf_fini) struct buf out = {};
+                struct memberlist_reader again = {};
 
                 require_in_input(e.name), require_in_input(e.addr), require_in_input(e.meta),
                         require_in_input(e.vsn);

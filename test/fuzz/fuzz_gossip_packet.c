@@ -35,8 +35,8 @@ static void split_messages(const uint8_t *bytes, size_t n)
 
 static void check_decode(const struct packet_conf *c, const uint8_t *bytes, size_t n)
 {
-        CLEANUP(buf_fini) struct buf scratch = BUF_INIT;
-        struct memberlist_bytes plain = { 0 };
+        CLEANUP(buf_fini) struct buf scratch = {};
+        struct memberlist_bytes plain = {};
         enum packet_drop_reason reason = PACKET_N_DROPS;
         int r = packet_decode(&plain, c, bytes, n, &scratch, &reason);
 
@@ -51,7 +51,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         static const struct keyring keys = { { { .bytes = { GOSSIP_KEY_BYTES }, .n = 32 } }, 1, false };
         static const uint8_t nonce[PACKET_NONCE_LEN];
         struct packet_conf c = { .keys = &keys, .verify_incoming = true, .verify_outgoing = true };
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         uint8_t *exact = malloc(size ? size : 1);
 
         if (!exact)

@@ -18,9 +18,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 static int read_in_pieces(const struct packet_conf *c, bool outbound, const uint8_t *bytes, size_t n,
         size_t step, struct buf *ret)
 {
-        CLEANUP(buf_fini) struct buf scratch = BUF_INIT;
+        CLEANUP(buf_fini) struct buf scratch = {};
         struct packet_stream s = { .outbound = outbound };
-        struct memberlist_bytes plain = { 0 };
+        struct memberlist_bytes plain = {};
         const char *message;
         int r = -EAGAIN;
 
@@ -41,7 +41,7 @@ static int read_in_pieces(const struct packet_conf *c, bool outbound, const uint
 static void compare_whole_and_pieces(
         const struct packet_conf *c, bool outbound, const uint8_t *bytes, size_t n, size_t step)
 {
-        CLEANUP(buf_fini) struct buf once = BUF_INIT, pieces = BUF_INIT;
+        CLEANUP(buf_fini) struct buf once = {}, pieces = {};
         int r = read_in_pieces(c, outbound, bytes, n, n ? n : 1, &once),
             p = read_in_pieces(c, outbound, bytes, n, step, &pieces);
 

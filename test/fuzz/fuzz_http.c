@@ -13,7 +13,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 static void check_body(const char *p, size_t len)
 {
         struct buf at_once = { .max = 4096 }, bytewise = { .max = 4096 };
-        struct http_chunks a = { 0 }, b = { 0 };
+        struct http_chunks a = {}, b = {};
         int r = http_chunks_read(&a, &at_once, p, len), r_byte = 0;
         size_t at = 0;
 

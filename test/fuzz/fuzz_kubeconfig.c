@@ -16,8 +16,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 static void check_exec_plugin(struct kube_conf *conf, const char *bytes, size_t size)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
-        struct err e = { 0 };
+        CLEANUP(buf_fini) struct buf b = {};
+        struct err e = {};
         struct execcred x;
         int64_t until;
 
@@ -36,8 +36,8 @@ static void check_exec_plugin(struct kube_conf *conf, const char *bytes, size_t 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
         struct kubeconfig_file file = { .path = "/etc/k/config" };
-        struct kube_conf conf = { .server = nullptr }, copy = { .server = nullptr };
-        struct err e = { 0 };
+        struct kube_conf conf = {}, copy = {};
+        struct err e = {};
         char *exact = malloc(size ? size : 1);
         int r;
 

@@ -11,8 +11,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(64);
-        struct kuberc_policy p = { .allow_all = false };
-        struct err e = { 0 };
+        struct kuberc_policy p = {};
+        struct err e = {};
         int r = kuberc_parse(&p, a, (const char *)data, size, &e);
 
         if (r < 0 && e.text[0] == '\0')

@@ -13,7 +13,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT, compressed = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {}, compressed = {};
         uint8_t *exact = malloc(size ? size : 1);
         int r;
 

@@ -14,7 +14,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 static void check_round_trip(struct nodereport *r)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(4096);
-        CLEANUP(buf_fini) struct buf first = BUF_INIT, second = BUF_INIT;
+        CLEANUP(buf_fini) struct buf first = {}, second = {};
         struct nodereport copy;
 
         nodereport_encode(&first, r);

@@ -13,9 +13,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
         CLEANUP(freep) char *text = calloc(1, size + 1);
-        char *env[8] = { nullptr }, *rest = text;
+        char *env[8] = {}, *rest = text;
         struct proxy_query q = { .port = "443", .is_tls = true, .env = env };
-        struct err e = { 0 };
+        struct err e = {};
         struct proxy p, again;
 
         if (!text)

@@ -43,7 +43,7 @@ static void check_range(const char *text)
 {
         char first[IP_TEXT_MAX], last[IP_TEXT_MAX], canonical[2 * IP_TEXT_MAX + 4];
         struct ip_range r, again;
-        struct err e = { 0 };
+        struct err e = {};
 
         if (ip_range_parse(&r, text, &e) < 0) {
                 require(e.text[0] != '\0');

@@ -82,8 +82,8 @@ static char *run_admission(
         const struct webhook_snapshot *state, const char *path, const char *body, size_t len)
 {
         CLEANUP(webhook_review_freep) struct webhook_review *review = nullptr;
-        struct buf out = BUF_INIT;
-        struct err e = { 0 };
+        struct buf out = {};
+        struct err e = {};
         int r = webhook_review_new(&review, path, body, len, &e);
 
         if (r < 0) {
@@ -131,8 +131,8 @@ static void check_review(const char *path, const char *body, size_t len)
 
 static void check_conversion(const char *body, size_t len)
 {
-        struct buf out = BUF_INIT;
-        struct err e = { 0 };
+        struct buf out = {};
+        struct err e = {};
         int r = convert_review(&out, body, len, &e);
         cJSON *tree = nullptr;
 

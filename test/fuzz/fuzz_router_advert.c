@@ -11,7 +11,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
         struct datagram d = { .from = { IP_V6, { 0xfe, 0x80, [15] = 1 } }, .ttl = DATAGRAM_TTL };
-        struct router_choice choice = { 0 };
+        struct router_choice choice = {};
         bool is_valid;
 
         d.len = MIN(size, sizeof(d.bytes));

@@ -45,7 +45,7 @@ static void write_back(struct state_file_writer *w, const struct state_file *s)
 /* Parsed state is already sorted, so writing, parsing and writing again must give identical text. */
 static void check_round_trip(const struct state_file *s)
 {
-        struct state_file_writer w = { .n = 0 }, twice = { .n = 0 };
+        struct state_file_writer w = {}, twice = {};
         struct state_file *again = nullptr;
 
         write_back(&w, s);
@@ -63,7 +63,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
         char *exact = malloc(size + 9), sum[10];
         struct state_file *s = nullptr;
-        struct err e = { 0 };
+        struct err e = {};
 
         if (!exact)
                 return 0;

@@ -10,7 +10,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
         CLEANUP(freep) char *text = size > 0 ? strndup((const char *)data, size) : nullptr;
-        CLEANUP(buf_fini) struct buf message = BUF_INIT;
+        CLEANUP(buf_fini) struct buf message = {};
         const struct used_ips parsed = used_ips_parse(text ? text : "", "u");
         struct used_ips again;
 

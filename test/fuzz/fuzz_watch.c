@@ -33,7 +33,7 @@ static uint64_t hash_bytes(uint64_t h, const void *bytes, size_t len)
 
 static void check_pruned(const char *bytes, size_t len, bool is_valid)
 {
-        CLEANUP(buf_fini) struct buf once = BUF_INIT, twice = BUF_INIT;
+        CLEANUP(buf_fini) struct buf once = {}, twice = {};
         CLEANUP(json_deletep) cJSON *tree = nullptr;
         const struct json_mask *mask =
                 field_mask_of(len % 2 ? &resource_services : &resource_endpoint_slices);

@@ -23,7 +23,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
         char *exact = malloc(size ? size : 1);
         cJSON *one = nullptr, *all = nullptr;
-        struct err e = { 0 };
+        struct err e = {};
         int r;
 
         if (!exact)

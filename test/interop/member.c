@@ -42,7 +42,7 @@ static void on_event(void *ctx, const struct swim_event *ev)
 {
         static const char *const names[] = { "join", "leave", "update", "conflict", "suspected", "refuted",
                 "miss", "back" };
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         (void)ctx;
         buf_addf(&b, "{\"event\":\"%s\",\"name\":", names[ev->type]);
@@ -53,7 +53,7 @@ static void on_event(void *ctx, const struct swim_event *ev)
 
 static void on_warning(void *ctx, const char *message)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         (void)ctx;
         buf_adds(&b, "{\"warning\":");
@@ -64,7 +64,7 @@ static void on_warning(void *ctx, const char *message)
 
 static void on_left(void *ctx)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         (void)ctx;
         buf_adds(&b, "{\"answer\":\"leave\",\"left\":true}");
@@ -101,7 +101,7 @@ static void append_members(struct program *p, struct buf *b)
 
 static void append_metrics(struct program *p, struct buf *b)
 {
-        CLEANUP(buf_fini) struct buf page = BUF_INIT;
+        CLEANUP(buf_fini) struct buf page = {};
 
         metrics_print(p->reg, &page);
         buf_adds(b, "\"page\":");
@@ -152,7 +152,7 @@ static int parse_keys(struct keyring *ret, const char *text)
 {
         /* Without this prefix, the text is a list of hex keys, primary key first. */
         static const char secret[] = "secret:";
-        struct keyring keys = { .n = 0 };
+        struct keyring keys = {};
 
         if (strncmp(text, secret, strlen(secret)) == 0) {
                 struct keyring_key k;
@@ -165,7 +165,7 @@ static int parse_keys(struct keyring *ret, const char *text)
                 return r;
         }
         while (*text) {
-                struct keyring_key k = { .n = 0 };
+                struct keyring_key k = {};
                 unsigned byte;
                 int r;
 
@@ -220,7 +220,7 @@ static int cmd_set_keys(struct program *p, const char *text)
 
 static void run_command(struct program *p, char *line)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         char *arg = strchr(line, ' ');
         int r = 0;
 
@@ -345,7 +345,7 @@ int main(int argc, char **argv)
 {
         static struct program p;
         const char *meta = "";
-        struct err e = { 0 };
+        struct err e = {};
 
         log_set_fd(2);
         p.conf.tuning = fast_tuning();

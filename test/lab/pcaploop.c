@@ -26,7 +26,7 @@ static void send_reply(const unsigned char *frame, size_t len)
 
 static void on_arp(u_char *ctx, const struct pcap_pkthdr *h, const u_char *f)
 {
-        unsigned char r[60] = { 0 };
+        unsigned char r[60] = {};
 
         (void)ctx;
         if (h->caplen < 42 || f[20] != 0 || f[21] != 1 || memcmp(f + 38, own_ip, 4) != 0)
@@ -69,7 +69,7 @@ int main(int argc, char **argv)
 {
         char text[PCAP_ERRBUF_SIZE], filter_text[128];
         struct bpf_program filter;
-        struct ifreq ifr = { 0 };
+        struct ifreq ifr = {};
         int s = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
         int is_v6 = argc == 3 && strchr(argv[2], ':');
 

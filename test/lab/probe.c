@@ -120,7 +120,7 @@ static void die(const char *what)
 
 static struct addr addr_parse(const char *text)
 {
-        struct addr a = { 0 };
+        struct addr a = {};
 
         (void)snprintf(a.text, sizeof(a.text), "%s", text);
         a.v6 = strchr(text, ':') != nullptr;
@@ -134,7 +134,7 @@ static struct addr addr_parse(const char *text)
 static void open_link(const char *name)
 {
         struct sockaddr_ll ll = { .sll_family = AF_PACKET, .sll_protocol = htons(ETH_P_ALL) };
-        struct ifreq ifr = { 0 };
+        struct ifreq ifr = {};
         struct ifaddrs *all;
         int big = 4 << 20;
 
@@ -359,7 +359,7 @@ static bool receive_frame(uint64_t until, const struct target *only)
         struct pollfd p = { .fd = fd, .events = POLLIN };
         struct sockaddr_ll from;
         uint64_t now = now_ns();
-        struct timespec wait = { 0 };
+        struct timespec wait = {};
         uint8_t f[2048];
         alignas(struct cmsghdr) char room[128];
         struct iovec io = { f, sizeof(f) };
@@ -471,7 +471,7 @@ static int cmp_u64(const void *a, const void *b)
 static int compare_latency(unsigned count)
 {
         uint64_t *took[2] = { calloc(count, sizeof(uint64_t)), calloc(count, sizeof(uint64_t)) };
-        unsigned n[2] = { 0 }, lost[2] = { 0 };
+        unsigned n[2] = {}, lost[2] = {};
 
         if (!took[0] || !took[1])
                 die("memory");

@@ -42,7 +42,7 @@ static _Atomic unsigned cpu_step_ms, cpu_ms;
 
 static int64_t real_ns(clockid_t id)
 {
-        struct timespec t = { 0 };
+        struct timespec t = {};
 
         (void)syscall(CALL_CLOCK, id, &t);
         return (int64_t)t.tv_sec * NS_PER_S + t.tv_nsec;
@@ -245,7 +245,7 @@ int32_t time32(int32_t *t) __asm__("time");
 
 int clock_gettime32(clockid_t id, struct time32 *t)
 {
-        struct timespec now = { 0 };
+        struct timespec now = {};
         int r = clock_gettime(id, &now);
 
         *t = (struct time32){ (int32_t)now.tv_sec, (int32_t)now.tv_nsec };

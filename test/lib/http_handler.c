@@ -31,7 +31,7 @@ static void remove_pending(struct http_handler *h, struct http_server_request *r
 
 void http_handler_on_request(void *ctx, struct http_server_request *r)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
         struct http_handler *h = ctx;
         const char *body;
         size_t len;
@@ -85,7 +85,7 @@ void http_handler_reply_all(struct http_handler *h)
 
 void http_handler_start(struct http_handler *h, struct http_server_conf conf)
 {
-        struct err e = { 0 };
+        struct err e = {};
 
         memset(h, 0, sizeof(*h));
         log_set_fd(2);

@@ -48,7 +48,7 @@ def check_errors() -> list[str]:
         for body in FUNCTION_BODY.finditer(code):
             for m in UNSET_ERROR.finditer(code, body.start(), body.end()):
                 n = code.count("\n", 0, m.start()) + 1
-                bad.append(f"{rel(p)}:{n}: a struct err is not initialized; add = {{ 0 }}")
+                bad.append(f"{rel(p)}:{n}: a struct err is not initialized; add = {{}}")
     return bad
 
 

@@ -90,7 +90,7 @@ static void describe_service(const struct sim_failover_member *m, struct desired
 static void elect(struct sim_failover_member *m, struct desired *set, unsigned vip, const bool *present)
 {
         struct sim_failover *cluster = m->cluster;
-        struct candidate_list_entry entries[CANDIDATE_LIST_MAX] = { 0 };
+        struct candidate_list_entry entries[CANDIDATE_LIST_MAX] = {};
         const struct ip ip = sim_vip_ip(vip);
         struct candidate_list *list;
         size_t n = 0;

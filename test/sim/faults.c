@@ -102,7 +102,7 @@ static void add_to_cluster(struct sim_failover *cluster, const struct fault *f)
 
 static void apply_to_host(struct schedule *r, unsigned k)
 {
-        struct sim_host h = k == r->broken_node ? r->broken_host : (struct sim_host){ 0 };
+        struct sim_host h = k == r->broken_node ? r->broken_host : (struct sim_host){};
 
         for (const struct fault *f = r->faults; f < r->faults + r->n_faults; f++)
                 if (is_active(f) && affects(r, f, k))

@@ -102,7 +102,7 @@ static void make_change(struct history *h)
                 interrupt(h, k, (struct sim_host){ .no_carrier = true }, 1500);
                 cluster->nodes[k].n_recreated++;
         }
-        set_host(h, k, (struct sim_host){ 0 });
+        set_host(h, k, (struct sim_host){});
 }
 
 static void run_history(struct history *h)
@@ -143,13 +143,13 @@ static uint64_t measure_outage(struct history *h, struct sim_host fault)
         set_host(h, owner, fault);
         while (!is_served(cluster) && cluster->s->now_ms - began_ms < GIVE_UP_MS)
                 run_for(h, 5);
-        set_host(h, owner, (struct sim_host){ 0 });
+        set_host(h, owner, (struct sim_host){});
         return cluster->s->now_ms - began_ms;
 }
 
 static struct sample take_sample(struct history *h, struct sim_host fault)
 {
-        struct sample s = { 0 };
+        struct sample s = {};
 
         for (unsigned k = 0; k < h->cluster.n; k++)
                 if (h->cluster.members[k])

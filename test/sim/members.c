@@ -67,7 +67,7 @@ static void on_send(void *ctx, const struct swim_addr *to, const uint8_t *bytes,
 
 static void send_state(struct sim *s, enum sim_packet_kind kind, unsigned from, unsigned to, bool join)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
 
         swim_local_state(s->nodes[from].swim, join, &out);
         sim_send_stream(s, kind, from, to, 0, out.p, out.len);
@@ -423,7 +423,7 @@ void sim_set_fast_ping(struct sim *s, unsigned k, const unsigned *targets, unsig
  * broadcasts. */
 static void form_cluster(struct sim *s)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         struct tuning saved_tuning = s->tuning;
         static const uint8_t vsn[MEMBERLIST_VSN_LEN] = { 1, 5, 2, 0, 0, 0 };
 

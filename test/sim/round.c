@@ -318,7 +318,7 @@ static void cut_off(struct schedule *r, struct action *a)
 
 static void accuse(struct schedule *r, unsigned x)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         struct sim *s = r->s;
         struct memberlist_bytes name = { (const uint8_t *)s->nodes[x].name, strlen(s->nodes[x].name) };
         /* a forged leave message or a replayed suspicion */
@@ -511,7 +511,7 @@ static void set_fast_pings(struct schedule *r)
         unsigned n = r->s->conf.n, pingers = 1 + (unsigned)rng_below(&r->rng, 3);
 
         for (unsigned i = 0; i < MIN(pingers, n); i++) {
-                unsigned y = (unsigned)rng_below(&r->rng, n), targets[2] = { 0 }, n_targets = 0;
+                unsigned y = (unsigned)rng_below(&r->rng, n), targets[2] = {}, n_targets = 0;
 
                 for (unsigned j = 0; j < ARRAY_LEN(targets); j++) {
                         unsigned x = (unsigned)rng_below(&r->rng, n);

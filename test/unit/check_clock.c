@@ -95,7 +95,7 @@ static void *reader_thread(void *arg)
 /* Uses more reader threads than CPUs, so that some threads are preempted while reading the clock. */
 TEST(monotonic_clock_never_goes_backwards)
 {
-        struct readers r = { .stop = false };
+        struct readers r = {};
         pthread_t threads[8];
         int64_t end;
 
@@ -138,5 +138,5 @@ TEST(run_until_does_not_sleep_once_predicate_is_true)
 int main(void)
 {
         clock_enable_virtual();
-        return unit_main((struct unit_options){ 0 });
+        return unit_main((struct unit_options){});
 }

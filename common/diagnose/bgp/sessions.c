@@ -182,7 +182,7 @@ static struct str_list peer_names(const struct model *m, size_t node, struct are
 
 const struct diagnose_bgp_session *diagnose_bgp_sessions(struct model *m)
 {
-        struct diagnose_bgp_session head = { .next = nullptr }, *last = &head;
+        struct diagnose_bgp_session head = {}, *last = &head;
 
         for (size_t node = 0; node < m->tables->n_nodes && !bounded_is_full(m->arena); node++) {
                 CLEANUP(arena_freep) struct arena *scratch = arena_new(256);

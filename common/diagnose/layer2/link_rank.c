@@ -70,7 +70,7 @@ static bool link_is_allowed(
 
 const char *link_rank_allowed_ifaces(struct model *m, const struct model_election *e)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
 
         for (size_t c = 0; c < e->n_claims; c++)
                 for (size_t i = 0; i < e->claims[c].n_l2advs; i++) {
@@ -106,7 +106,7 @@ struct link_rank_counts {
 static struct link_rank_counts count_ifaces(
         const struct nodereport *r, const struct model_election *e, size_t node, const struct ip *ip)
 {
-        struct link_rank_counts s = { { 0 }, { 0 } };
+        struct link_rank_counts s = {};
 
         for (size_t i = 0; i < r->n_links; i++) {
                 const struct nodereport_link *l = &r->links[i];

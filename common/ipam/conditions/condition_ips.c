@@ -42,7 +42,7 @@ static void add_list(struct condition_ips *l, const char *open)
 
 struct condition_ips condition_ips_parse(const char *message)
 {
-        struct condition_ips l = { .n = 0 };
+        struct condition_ips l = {};
 
         for (const char *open = strchr(message, '['); open; open = strchr(open + 1, '['))
                 add_list(&l, open);
@@ -52,7 +52,7 @@ struct condition_ips condition_ips_parse(const char *message)
 struct condition_ips condition_ips_parse_assigned(const char *message)
 {
         static const char *const starts[] = { CONDITION_IPS_ASSIGNED "[", CONDITION_IPS_KEPT "[" };
-        struct condition_ips l = { .n = 0 };
+        struct condition_ips l = {};
 
         for (size_t i = 0; i < ARRAY_LEN(starts); i++)
                 if (strncmp(message, starts[i], strlen(starts[i])) == 0)

@@ -40,7 +40,7 @@ void former_ips_format_note(struct buf *out, const struct former_ip *x)
 
 const char *former_ips_format(struct arena *a, const struct former_ips *l)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         char text[IP_TEXT_MAX];
 
         if (l->n == 0)
@@ -82,8 +82,8 @@ static void parse_note(struct former_ip *x, const char *p)
 
 struct former_ips former_ips_parse(const char *message)
 {
-        struct former_ips l = { .n = 0 };
-        size_t n_of_family[2] = { 0, 0 };
+        struct former_ips l = {};
+        size_t n_of_family[2] = {};
 
         for (const char *word = message; *word; word += strspn(word, SEPARATOR)) {
                 const size_t len = strcspn(word, SEPARATOR);

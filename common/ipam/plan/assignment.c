@@ -151,7 +151,7 @@ void plan_drop_late_replacement(struct plan_builder *b, uint64_t now_ms)
 
 void plan_resolve_conflicts_and_report(struct plan_builder *b, uint64_t now_ms)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
         const struct conflict_time now = time_of(b->conf, now_ms);
         struct conflict_history h;
 

@@ -7,7 +7,7 @@
 const char *plan_describe_foreign_ips(
         struct arena *a, const struct ipam *m, const char *key, const struct service *s)
 {
-        CLEANUP(buf_fini) struct buf list = BUF_INIT;
+        CLEANUP(buf_fini) struct buf list = {};
         const char *implementation = kv_get(&s->meta.labels, "implementation");
         bool all_node_ips = true;
         struct ip ip;

@@ -13,7 +13,7 @@ static void add_ip(struct buf *out, const struct ip *ip)
 const char *plan_format_record(
         struct arena *a, const struct request *q, const struct ipam_assignment *assigned)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
 
         assert(assigned->n > 0);
         for (size_t i = 0; i < assigned->n; i++)
@@ -37,7 +37,7 @@ const char *plan_explain_unrestored(struct arena *a, const struct ipam *m, const
         const struct ipam_assignment *assigned)
 {
         const bool is_unreadable = q->record_is_malformed && q->n_current == 0;
-        struct ipam_rejection_list list = { .n = 0 };
+        struct ipam_rejection_list list = {};
         char text[IPAM_MESSAGE_MAX];
 
         if (is_unreadable)

@@ -18,7 +18,7 @@ static void add_if_lost(struct ipam_assignment *released, const struct ipam *m, 
 void plan_find_released(struct ipam_assignment *ret, const struct ipam *m, const struct request *q,
         const struct ipam_assignment *before)
 {
-        *ret = (struct ipam_assignment){ .n = 0 };
+        *ret = (struct ipam_assignment){};
         for (size_t i = 0; i < before->n; i++)
                 add_if_lost(ret, m, q->key, &before->ips[i], before->pools[i]);
         /* A pool change or a swap takes an address away before the plan. The annotation names the pool of the first. */

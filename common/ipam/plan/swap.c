@@ -34,7 +34,7 @@ bool plan_must_clear_status(const struct plan_builder *b)
 
 static void drop_unwritten_ips(struct plan_builder *b)
 {
-        struct ipam_assignment kept = { .n = 0 };
+        struct ipam_assignment kept = {};
 
         for (size_t i = 0; i < b->assigned.n; i++) {
                 if (!plan_in_status(&b->q, &b->assigned.ips[i]))
@@ -47,7 +47,7 @@ static void drop_unwritten_ips(struct plan_builder *b)
 
 void plan_report_swap(struct plan_builder *b)
 {
-        struct ipam_assignment old = { .n = 0 };
+        struct ipam_assignment old = {};
         struct plan_ip_list_text was, next;
         const char *detail;
 

@@ -333,7 +333,7 @@ static void find_obstacles(struct reclaim_state *s)
 
 static struct reclaim_moves collect(const struct reclaim_state *s, struct arena *a)
 {
-        struct reclaim_moves l = { .n = 0 };
+        struct reclaim_moves l = {};
         size_t n = 0;
 
         for (size_t i = 0; i < s->n_slots; i++)

@@ -22,7 +22,7 @@ struct conf_files { /* The kubeconfig files that exist, in order of precedence. 
 
 static char *join_path(const char *dir, const char *name)
 {
-        struct buf b = BUF_INIT;
+        struct buf b = {};
 
         buf_addf(&b, "%s/%s", dir, name);
         return buf_take(&b);
@@ -33,9 +33,9 @@ static char *join_path(const char *dir, const char *name)
 int kube_conf_in_cluster(
         struct kube_conf *ret, const char *dir, const char *host, const char *port, struct err *e)
 {
-        CLEANUP(kube_conf_fini) struct kube_conf c = { .server = nullptr };
+        CLEANUP(kube_conf_fini) struct kube_conf c = {};
         CLEANUP(freep) char *ns_file = join_path(dir, "namespace"), *token = nullptr;
-        struct buf server = BUF_INIT;
+        struct buf server = {};
         /* The kubelet also sets KUBERNETES_PORT_443_TCP_ADDR to the cluster IP of the Service
          * default/kubernetes. Users who point KUBERNETES_SERVICE_HOST at their own proxy leave that first
          * variable unchanged, so comparing the two shows whether @host is the Service. */
@@ -55,7 +55,7 @@ int kube_conf_in_cluster(
         /* The namespace file is optional, because a Pod can be given its namespace in other ways. */
         (void)!file_read(&c.ns, ns_file, &stamp, nullptr);
         *ret = c;
-        c = (struct kube_conf){ .server = nullptr };
+        c = (struct kube_conf){};
         return 0;
 }
 
@@ -146,7 +146,7 @@ static int resolve_files(
 int kube_conf_load(struct kube_conf *ret, const char *path, const char *context, struct err *e)
 {
         const char *host = getenv("KUBERNETES_SERVICE_HOST"), *port = getenv("KUBERNETES_SERVICE_PORT");
-        CLEANUP(files_fini) struct conf_files f = { .v = nullptr };
+        CLEANUP(files_fini) struct conf_files f = {};
         int r;
 
         if (!is_set(path) && !is_set(getenv("KUBECONFIG")) && is_set(host) && is_set(port))
@@ -173,8 +173,8 @@ int kube_conf_load_as_kubectl(
         struct kube_conf *ret, const char *path, const char *context, const char *pod_dir, struct err *e)
 {
         const char *host = getenv("KUBERNETES_SERVICE_HOST"), *port = getenv("KUBERNETES_SERVICE_PORT");
-        CLEANUP(kube_conf_fini) struct kube_conf c = { .server = nullptr };
-        CLEANUP(files_fini) struct conf_files f = { .v = nullptr };
+        CLEANUP(kube_conf_fini) struct kube_conf c = {};
+        CLEANUP(files_fini) struct conf_files f = {};
         CLEANUP(freep) char *token = join_path(pod_dir, "token");
         bool in_pod, use_account;
         int r = read_files(&f, path, e);
@@ -190,6 +190,6 @@ int kube_conf_load_as_kubectl(
         if (in_pod && (use_account || !c.ns))
                 use_pod_namespace(&c, pod_dir);
         *ret = c;
-        c = (struct kube_conf){ .server = nullptr };
+        c = (struct kube_conf){};
         return 0;
 }

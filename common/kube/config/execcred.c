@@ -91,7 +91,7 @@ int execcred_parse_config(struct execcred *ret, struct arena *a, const struct ku
                 "client.authentication.k8s.io/v1beta1" };
         CLEANUP(json_deletep) cJSON *tree = nullptr;
         const char *command, *version;
-        struct execcred x = { .version = nullptr };
+        struct execcred x = {};
         int r = json_parse(&tree, conf->exec, strlen(conf->exec));
 
         if (r < 0)

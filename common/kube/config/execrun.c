@@ -127,7 +127,7 @@ static int read_output(struct buf *ret, int in, int64_t deadline_ms)
 static int wait_for_exit(pid_t pid, int64_t deadline_ms)
 {
         for (;;) {
-                siginfo_t info = { .si_pid = 0 };
+                siginfo_t info = {};
 
                 if (waitid(P_PID, (id_t)pid, &info, WEXITED | WNOHANG | WNOWAIT) < 0)
                         return 0; /* SIGCHLD is ignored, so the kernel has reaped the plugin. */
@@ -182,7 +182,7 @@ static int fetch_credentials(struct kube_conf *conf, int64_t *ret_expiry_s, cons
 {
         bool is_interactive = x->interactive_mode != EXECCRED_NEVER && isatty(STDIN_FILENO);
         CLEANUP(freep) char *ca = nullptr;
-        struct buf info = BUF_INIT, response = BUF_INIT;
+        struct buf info = {}, response = {};
         struct file_stamp stamp;
         char **env;
         int r = 0;

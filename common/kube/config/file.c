@@ -33,8 +33,8 @@ bool file_stamp_equal(const struct file_stamp *a, const struct file_stamp *b)
 
 int file_read(char **ret, const char *path, struct file_stamp *ret_stamp, struct err *e)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
-        struct file_stamp stamp = { 0 };
+        CLEANUP(buf_fini) struct buf text = {};
+        struct file_stamp stamp = {};
         int r = file_stat(&stamp, path);
 
         if (r == 0)

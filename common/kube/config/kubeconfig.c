@@ -40,7 +40,7 @@ void kube_conf_fini(struct kube_conf *c)
                         OPENSSL_cleanse(*all[i], strlen(*all[i]));
                 free(*all[i]);
         }
-        *c = (struct kube_conf){ .server = nullptr };
+        *c = (struct kube_conf){};
 }
 
 void kube_conf_copy(struct kube_conf *ret, const struct kube_conf *from)
@@ -94,7 +94,7 @@ static char *copy_text(const struct kubeconfig_entry *at, const char *key)
 static char *copy_path(const struct kubeconfig_entry *at, const char *key)
 {
         const char *text = text_at(at->node, key), *slash = strrchr(at->path, '/');
-        struct buf b = BUF_INIT;
+        struct buf b = {};
 
         if (!text)
                 return nullptr;
@@ -177,7 +177,7 @@ static bool add_header(struct buf *b, const char *name, const cJSON *value)
 static int copy_impersonation(
         struct kube_conf *c, const struct kubeconfig_entry *at, const char *name, struct err *e)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         const cJSON *extra, *v;
         bool ok;
 
@@ -188,7 +188,7 @@ static int copy_impersonation(
         cJSON_ArrayForEach (v, json_at(at->node, "as-groups"))
                 ok &= add_header(&b, "Impersonate-Group", v);
         cJSON_ArrayForEach (extra, json_at(at->node, "as-user-extra")) {
-                CLEANUP(buf_fini) struct buf header = BUF_INIT;
+                CLEANUP(buf_fini) struct buf header = {};
 
                 buf_adds(&header, "Impersonate-Extra-");
                 buf_add_url(&header, extra->string ? extra->string : "");
@@ -265,7 +265,7 @@ const char *kubeconfig_current_context(const struct kubeconfig_file *files, size
 int kubeconfig_resolve(struct kube_conf *ret, const struct kubeconfig_file *files, size_t n,
         const char *context, struct err *e)
 {
-        CLEANUP(kube_conf_fini) struct kube_conf c = { .server = nullptr };
+        CLEANUP(kube_conf_fini) struct kube_conf c = {};
         const char *current = context ? context : kubeconfig_current_context(files, n), *cluster_name,
                    *user_name;
         const char *first_path = n > 0 ? files[0].path : "the kubeconfig";
@@ -301,6 +301,6 @@ int kubeconfig_resolve(struct kube_conf *ret, const struct kubeconfig_file *file
         if (c.exec)
                 copy_exec_extension(&c, &cluster);
         *ret = c;
-        c = (struct kube_conf){ .server = nullptr };
+        c = (struct kube_conf){};
         return 0;
 }

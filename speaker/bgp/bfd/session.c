@@ -73,7 +73,7 @@ static void enter(struct bfd_session *s, enum bfd_state state, enum bfd_diag dia
         s->state = state;
         s->local_diag = diag;
         s->has_news = true;
-        s->echo = (struct bfd_echo_state){ 0 };
+        s->echo = (struct bfd_echo_state){};
         update_intervals(s);
 }
 
@@ -122,7 +122,7 @@ static void resume(struct bfd_session *s)
                 return;
         /* That process may have asked the router for a longer interval. */
         s->in_effect.required_min_rx_us = LISTEN_MS * US_PER_MS;
-        s->advertised = (struct bfd_intervals){ 0 };
+        s->advertised = (struct bfd_intervals){};
         enter(s, BFD_UP, BFD_DIAG_NONE);
 }
 
@@ -301,7 +301,7 @@ bool bfd_session_next_echo(struct bfd_session *s, uint64_t now_ms)
         const uint64_t due_ms = echo_deadline(s);
 
         if (due_ms == BFD_NEVER)
-                s->echo = (struct bfd_echo_state){ 0 };
+                s->echo = (struct bfd_echo_state){};
         if (now_ms < due_ms)
                 return false;
         s->echo.unanswered++;

@@ -15,7 +15,7 @@ struct bgp_rollout_findings { /* What some reports say about a peer. */
 static struct bgp_rollout_findings search(
         struct bgp_rollout_reports reports, const char *peer, int64_t after_s)
 {
-        struct bgp_rollout_findings f = { 0 };
+        struct bgp_rollout_findings f = {};
 
         for (size_t i = 0; i < reports.n; i++) {
                 f.is_incomplete |= !reports.v[i];

@@ -95,7 +95,7 @@ static struct bgp_rollout_reports reports_of(const struct bgp_rollout_guard *g,
 static void report_pause(
         struct bgp_rollout_guard *g, const struct pod *own, const struct bgp_rollout_lack *lack)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
 
         buf_addf(&text,
                 "the speaker stays unready to pause the rolling update, because %s. Fix that, %sroll back, or set the "

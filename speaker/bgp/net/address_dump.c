@@ -51,7 +51,7 @@ int host_addresses_read(struct host_addresses *ret)
         struct host_addresses_reader reader = { ret, if_nametoindex("kube-ipvs0") };
         int r;
 
-        *ret = (struct host_addresses){ 0 };
+        *ret = (struct host_addresses){};
         r = rtnl_dump(&(struct rtnl_dump){ .type = RTM_GETADDR, .on_message = add_address, .ctx = &reader });
         if (r < 0)
                 host_addresses_fini(ret);

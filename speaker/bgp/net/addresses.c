@@ -13,7 +13,7 @@
 void host_addresses_fini(struct host_addresses *a)
 {
         free(a->v);
-        *a = (struct host_addresses){ 0 };
+        *a = (struct host_addresses){};
 }
 
 static bool is_on(const struct host_address *a, unsigned ifindex_or_any)

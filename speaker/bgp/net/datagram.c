@@ -93,7 +93,7 @@ int datagram_receive(int fd, struct datagram *ret)
 {
         alignas(struct cmsghdr) char
                 ancillary[CMSG_SPACE(sizeof(int)) + CMSG_SPACE(sizeof(struct in_pktinfo))];
-        union socket_address from = { 0 };
+        union socket_address from = {};
         struct iovec payload = { ret->bytes, sizeof(ret->bytes) };
         struct msghdr m = {
                 .msg_name = &from,

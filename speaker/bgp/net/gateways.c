@@ -74,7 +74,7 @@ static bool poll_family(struct gateways_family *f, struct bgpconf_gateway *chose
         int r;
 
         if (!is_used(conf, family)) {
-                *f = (struct gateways_family){ .is_used = false };
+                *f = (struct gateways_family){};
                 *chosen = (struct bgpconf_gateway){ .ip.family = IP_NONE };
                 return false;
         }

@@ -47,7 +47,7 @@ static int advertise(const struct router_discovery *d)
 {
         static const struct ip all_nodes = { IP_V6, { 0xff, 0x02, [15] = 1 } };
         uint8_t message[ROUTER_ADVERT_MAX];
-        struct ifreq link = { 0 };
+        struct ifreq link = {};
         const uint8_t *mac = nullptr;
 
         memcpy(link.ifr_name, d->interface, sizeof(link.ifr_name));
@@ -97,7 +97,7 @@ static int follow_interface(struct router_discovery *d, uint64_t now_ms)
         if (ifindex != d->ifindex) {
                 d->ifindex = ifindex;
                 d->reader = datagram_reader_free(d->reader);
-                d->router = (struct router_choice){ 0 };
+                d->router = (struct router_choice){};
         }
         return d->reader ? 0 : open_socket(d, now_ms);
 }

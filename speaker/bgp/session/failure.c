@@ -192,7 +192,7 @@ static enum bgp_failure_kind add_fix(struct buf *text, uint16_t code, const stru
 
 struct bgp_failure bgp_failure_received(const struct bgp_error *e, const struct bgp_open *sent)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
         enum bgp_failure_kind kind;
 
         bgp_error_describe(&text, e);
@@ -202,7 +202,7 @@ struct bgp_failure bgp_failure_received(const struct bgp_error *e, const struct 
 
 struct bgp_failure bgp_failure_invalid_message(const struct bgp_error *e)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
 
         bgp_error_describe(&text, e);
         return bgp_failure_of(BGP_FAILURE_PROTOCOL,

@@ -64,7 +64,7 @@ static void requeue(struct bgp_rib *rib, struct bgp_table_entry *route)
 void bgp_rib_fini(struct bgp_rib *rib)
 {
         bgp_table_fini(&rib->table);
-        *rib = (struct bgp_rib){ 0 };
+        *rib = (struct bgp_rib){};
 }
 
 void bgp_rib_set(struct bgp_rib *rib, const struct ip_prefix *prefix, const struct bgp_attributes *attributes)

@@ -70,7 +70,7 @@ void bgp_table_merge(struct bgp_table *t, struct bgp_table *newer)
 {
         if (t->entries.n == 0) {
                 *t = *newer;
-                *newer = (struct bgp_table){ 0 };
+                *newer = (struct bgp_table){};
                 return;
         }
         TREE_FOREACH (node, &newer->entries) {

@@ -165,5 +165,5 @@ void bgp_peer_metrics_fini(struct bgp_peer_metrics *m)
         buf_fini(&m->bgp_label);
         buf_fini(&m->bfd_label);
         buf_fini(&m->vrf);
-        *m = (struct bgp_peer_metrics){ .reg = nullptr };
+        *m = (struct bgp_peer_metrics){};
 }

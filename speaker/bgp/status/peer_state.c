@@ -64,7 +64,7 @@ static void add_clause(struct buf *b, const char *clause)
 
 static const char *warning_of(const struct bgp_peer_state *p, struct arena *a)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         const bool is_outdated = p->entry->active && p->entry->error;
 
         if (is_outdated)

@@ -19,7 +19,7 @@ static uint64_t hash_facts(const struct nodereport_bgp *report)
 {
         CLEANUP(freep)
         struct nodereport_session *sessions = xcalloc(report->n_sessions + 1, sizeof(*sessions));
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
         struct nodereport_bgp facts = *report;
 
         for (size_t i = 0; i < report->n_sessions; i++) {

@@ -142,7 +142,7 @@ void bgp_services_report_peers(struct bgp_services *s, const struct view_service
         const struct bgpconf_node *node, uint64_t peers, bool has_new_ip)
 {
         const char *ns = service->ns, *name = view_service_name(service), *names[BGPCONF_NODE_PEERS_MAX];
-        struct ip_pair ips = { 0 };
+        struct ip_pair ips = {};
         bool needs_event;
         size_t n = 0;
 
@@ -185,7 +185,7 @@ static void report_failure(const struct announcements *to, const struct object *
 bool bgp_services_report_claim(const struct bgp_services *s, const struct view_service *service,
         const struct view_claim *claim, const struct bgp_outcome *outcome)
 {
-        CLEANUP(buf_fini) struct buf key = BUF_INIT, ips = BUF_INIT;
+        CLEANUP(buf_fini) struct buf key = {}, ips = {};
         const struct announcements *to = s->conf.announcements;
         const bool is_announced = outcome->routing == VIEW_ROUTED_HERE;
         const bool is_same = outcome->routing == claim->routing && outcome->is_carried == claim->is_carried;

@@ -135,7 +135,7 @@ static bool find_ipv4_router(struct bgp_neighbor *n)
 /* Sets @n->remote, or else ends the session's attempt and returns false. */
 static bool find_router(struct bgp_neighbor *n)
 {
-        struct err e = { 0 };
+        struct err e = {};
         int r;
 
         if (!bgp_policy_is_unnumbered(n->settings))
@@ -265,7 +265,7 @@ static void on_addresses(struct bgp_address_reader *reader, int error)
 
 static void send_output(struct bgp_neighbor *n)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
 
         if (!n->connection)
                 return;
@@ -291,7 +291,7 @@ static void search_other_daemon(struct bgp_neighbor *n)
 
 static void close_connection(struct bgp_neighbor *n)
 {
-        CLEANUP(buf_fini) struct buf notification = BUF_INIT;
+        CLEANUP(buf_fini) struct buf notification = {};
 
         if (!n->connection)
                 return;

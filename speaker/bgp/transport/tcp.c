@@ -143,7 +143,7 @@ int bgp_tcp_connect_result(int fd)
 
 uint32_t bgp_tcp_outage_ms(int fd)
 {
-        struct tcp_info info = { 0 };
+        struct tcp_info info = {};
         socklen_t len = sizeof(info);
         bool is_unanswered;
 
@@ -166,7 +166,7 @@ int bgp_tcp_read_link(struct bgp_link *ret, int fd, const struct bgp_settings *s
         const struct host_addresses *addresses, const char *node)
 {
         struct router_id_query q = { .like_frr = s->frr_defaults, .node_name = node };
-        union socket_address local = { 0 };
+        union socket_address local = {};
         socklen_t len = sizeof(local);
 
         if (getsockname(fd, &local.any, &len) < 0)

@@ -63,7 +63,7 @@ static void merge_changes(struct bgp_peer_changes *c, struct bgp_peer_changes *n
         c->is_complete |= newer->is_complete;
         c->is_removed |= newer->is_removed;
         bgp_table_merge(&c->routes, &newer->routes);
-        *newer = (struct bgp_peer_changes){ 0 };
+        *newer = (struct bgp_peer_changes){};
 }
 
 static void commit_peer(struct bgp_thread *t, struct bgp_thread_peer *peer)

@@ -70,7 +70,7 @@ static void begin_exit(struct bgp_thread *t)
 static void on_wake(uv_async_t *wake)
 {
         struct bgp_thread *t = container_of(wake, struct bgp_thread, wake);
-        struct bgp_peer_changes changes = { 0 };
+        struct bgp_peer_changes changes = {};
         struct bgp_thread_peer *peer;
         bool must_exit;
 
@@ -82,7 +82,7 @@ static void on_wake(uv_async_t *wake)
                 TAILQ_REMOVE(&t->inbox, peer, inbox_link);
                 peer->in_inbox = false;
                 changes = peer->committed;
-                peer->committed = (struct bgp_peer_changes){ 0 };
+                peer->committed = (struct bgp_peer_changes){};
         }
         uv_mutex_unlock(&t->lock);
 

@@ -77,7 +77,7 @@ static void put_capabilities(struct buf *out, const struct bgp_open *open)
 
 void bgp_open_encode(struct buf *out, const struct bgp_open *open)
 {
-        CLEANUP(buf_fini) struct buf capabilities = BUF_INIT;
+        CLEANUP(buf_fini) struct buf capabilities = {};
         size_t start = bgp_message_begin(out, BGP_OPEN);
         struct bgp_length_field parameters;
 
@@ -97,7 +97,7 @@ void bgp_open_encode(struct buf *out, const struct bgp_open *open)
 
 struct bgp_error bgp_open_missing_families(unsigned families)
 {
-        CLEANUP(buf_fini) struct buf data = BUF_INIT;
+        CLEANUP(buf_fini) struct buf data = {};
         struct bgp_error e;
 
         put_multiprotocol(&data, families);
@@ -194,7 +194,7 @@ static int read_parameters(struct bgp_open *open, struct bgp_reader body, struct
 int bgp_open_decode(struct bgp_open *ret, struct bgp_reader body, struct bgp_error *e)
 {
         static const uint8_t supported_version[] = { 0, BGP_VERSION };
-        struct bgp_open open = { 0 };
+        struct bgp_open open = {};
         bool is_hold_time_valid;
 
         if (bgp_read(&body, 1) != BGP_VERSION)

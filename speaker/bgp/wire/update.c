@@ -201,7 +201,7 @@ static void put_ipv6_next_hop(struct buf *out, const struct bgp_next_hop *next_h
 /* The attribute with the prefixes comes first (RFC 7606 section 5.1). */
 static void put_multiprotocol(struct buf *out, const struct bgp_update *u)
 {
-        CLEANUP(buf_fini) struct buf value = BUF_INIT;
+        CLEANUP(buf_fini) struct buf value = {};
         struct bgp_length_field attributes;
 
         bgp_put(&value, 2, u->afi);

@@ -62,7 +62,7 @@ static void update_targets(struct node_watch *w)
 {
         CLEANUP(freep) struct watch_candidate *v = xcalloc(informer_count(w->conf.nodes) + 1, sizeof(*v));
         struct node_watch_candidates all = { w->conf.speakers, v, 0 };
-        bool exists[NODEREPORT_WATCHED_MAX] = { false };
+        bool exists[NODEREPORT_WATCHED_MAX] = {};
         size_t n;
 
         w->targets_dirty = false;

@@ -37,7 +37,7 @@ static void update_vip_state(struct dataplane_loop *l, struct dataplane_vip *v, 
         const struct desired_vip *now)
 {
         if (!old) {
-                *v = (struct dataplane_vip){ .counters = nullptr };
+                *v = (struct dataplane_vip){};
                 l->vips.n_of_family[family_index(&now->ip)]++;
         } else if (gained_interface(old, now) || lost_shared_interface(l, old, now)) {
                 /* The schedule ignores a VIP that this node does not own. */

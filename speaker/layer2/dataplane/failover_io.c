@@ -69,7 +69,7 @@ static bool on_check(void *ctx, const struct failover_check *check)
 /* A message on the LAN is always encrypted, because any client could send one. */
 static void on_send(void *ctx, const struct failover_route *to, const uint8_t *bytes, size_t n)
 {
-        CLEANUP(buf_fini) struct buf sealed = BUF_INIT;
+        CLEANUP(buf_fini) struct buf sealed = {};
         struct failover_io *io = ctx;
         struct memberlist *ml = io->membership ? membership_transport(io->membership) : nullptr;
 

@@ -51,7 +51,7 @@ static void start_sending(struct dataplane_checks *c)
 
 static struct node_macs_result look_up(struct dataplane_checks *c, size_t vip, const uint8_t mac[static 6])
 {
-        const struct node_macs_result none = { .address = nullptr };
+        const struct node_macs_result none = {};
         const struct linktab_link *l = checks_get_link(c, c->vips->v[vip].claim_ifindex);
         struct node_macs_result r;
 

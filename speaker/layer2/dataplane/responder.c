@@ -182,7 +182,7 @@ static void log_reply(const struct dataplane_iface *iface, unsigned family, cons
 
 static uint64_t now_ns(void)
 {
-        struct timespec t = { .tv_sec = 0 };
+        struct timespec t = {};
 
         /* The clock of the kernel's receive timestamps. Cannot fail. */
         (void)clock_gettime(CLOCK_REALTIME, &t);

@@ -6,7 +6,7 @@
 
 static uint64_t boottime_ms(void)
 {
-        struct timespec t = { .tv_sec = 0 };
+        struct timespec t = {};
 
         (void)clock_gettime(CLOCK_BOOTTIME, &t); /* Supported by every Linux kernel. */
         return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;

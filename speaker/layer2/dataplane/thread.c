@@ -113,7 +113,7 @@ static void on_events(uv_async_t *a)
                 uv_mutex_lock(&dp->lock);
                 done = dp->done;
                 b = dp->pending;
-                dp->pending = (struct dataplane_event_batch){ .links = nullptr };
+                dp->pending = (struct dataplane_event_batch){};
                 more = dp->n > 0;
                 if (more) {
                         q = dp->warnings[dp->head];
@@ -139,7 +139,7 @@ static void on_exclude_file_changed(uv_fs_poll_t *h, int status, const uv_stat_t
         struct dataplane *dp = container_of(h, struct dataplane, exclude_poll);
         struct exclude *x = nullptr;
         struct dataplane_event ev = { .type = DATAPLANE_WARNING };
-        struct err e = { 0 };
+        struct err e = {};
 
         (void)status;
         (void)was;
@@ -210,7 +210,7 @@ int dataplane_new(
 {
         CLEANUP(exclude_freep) struct exclude *x = nullptr;
         struct dataplane *dp = xcalloc(1, sizeof(*dp));
-        struct err read_error = { 0 }; /* The reason why the exclusion file could not be read. */
+        struct err read_error = {}; /* The reason why the exclusion file could not be read. */
         int r = 0;
 
         if (uv_mutex_init(&dp->lock) < 0)

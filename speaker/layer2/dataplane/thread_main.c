@@ -87,7 +87,7 @@ static void queue_event(void *ctx, const struct dataplane_event *ev)
         } else if (ev->type == DATAPLANE_WARNING) {
                 add_warning(dp, ev->message);
         } else if (ev->type == DATAPLANE_READ_POD) {
-                dataplane_queue_pod(&b->pod_requests, ev->node, &(struct failover_pod){ .uid = 0 });
+                dataplane_queue_pod(&b->pod_requests, ev->node, &(struct failover_pod){});
         }
         for (size_t i = 0; i < ev->n_probe_results; i++)
                 outbox_add(&b->probe_results, &ev->probe_results[i], sizeof(ev->probe_results[i]));
@@ -123,7 +123,7 @@ static void take_pods(struct dataplane *dp)
         uv_mutex_lock(&dp->lock);
         pods = dp->pods.v;
         n = dp->pods.n;
-        dp->pods = (struct dataplane_outbox){ .v = nullptr };
+        dp->pods = (struct dataplane_outbox){};
         uv_mutex_unlock(&dp->lock);
         for (size_t i = 0; i < n; i++)
                 dataplane_loop_report_pod(dp->loop, pods[i].node, &pods[i].pod);

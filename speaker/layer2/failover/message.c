@@ -107,7 +107,7 @@ static void get_bytes(struct ownership_reader *r, void *to, size_t size)
 
 static uint64_t get(struct ownership_reader *r, size_t size)
 {
-        uint8_t bytes[8] = { 0 };
+        uint8_t bytes[8] = {};
         uint64_t value = 0;
 
         get_bytes(r, bytes, size);

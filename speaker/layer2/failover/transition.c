@@ -187,7 +187,7 @@ void failover_stand_down(struct failover *fo, struct failover_vip *v, enum failo
                 v->last_owner = to;
         v->unowned_ms = v->best_ms = v->owner_unfit_ms = 0;
         v->flags_for_owner = lost_conflict ? OWNERSHIP_STOOD_DOWN : 0;
-        v->tenure = (struct failover_tenure){ 0 };
+        v->tenure = (struct failover_tenure){};
         failover_enter(fo, v, FAILOVER_STANDBY, now_ms);
         if (report)
                 failover_emit(fo, v, ev);

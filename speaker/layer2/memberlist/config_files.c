@@ -23,8 +23,8 @@ static ssize_t read_config(const char *path, char bytes[static FILE_MAX + 1])
 
 int config_files_load_key(struct keyring *k, const char *dir, struct err *e)
 {
-        CLEANUP(buf_fini) struct buf path = BUF_INIT;
-        struct keyring_key key = { .n = 0 };
+        CLEANUP(buf_fini) struct buf path = {};
+        struct keyring_key key = {};
         char bytes[FILE_MAX + 1];
         ssize_t n;
         int r = 0;

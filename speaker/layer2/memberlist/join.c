@@ -34,7 +34,7 @@ void join_list_init(struct join_list *j, uint64_t seed)
 void join_list_fini(struct join_list *j)
 {
         free(j->peers);
-        *j = (struct join_list){ .peers = nullptr };
+        *j = (struct join_list){};
 }
 
 static struct join_peer *find(const struct join_list *j, const struct swim_addr *addr)

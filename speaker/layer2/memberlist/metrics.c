@@ -99,7 +99,7 @@ static void add_delta(struct series *s, uint64_t now, uint64_t before)
 void memberlist_metrics_sync(struct memberlist *ml)
 {
         struct memberlist_metrics *s = &ml->metrics;
-        uint64_t now = uv_now(ml->loop), n[4] = { 0 };
+        uint64_t now = uv_now(ml->loop), n[4] = {};
         struct swim_stats c;
         struct swim_member m;
 

@@ -8,7 +8,7 @@
 
 bool memberlist_addr_from_sockaddr(struct swim_addr *ret, const struct sockaddr *sa)
 {
-        struct swim_addr at = { .port = 0 };
+        struct swim_addr at = {};
         const struct sockaddr_in *v4 = (const void *)sa;
         const struct sockaddr_in6 *v6 = (const void *)sa;
 

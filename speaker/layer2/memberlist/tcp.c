@@ -154,7 +154,7 @@ struct memberlist_source_load {
 
 static struct memberlist_source_load inbound_load(const struct memberlist *ml, const struct ip *ip)
 {
-        struct memberlist_source_load load = { 0 };
+        struct memberlist_source_load load = {};
 
         for (const struct memberlist_conn *c = ml->conns; c; c = c->next) {
                 const bool is_from_source = c->role == ROLE_INBOUND && ip_equal(&c->peer.ip, ip);
@@ -256,7 +256,7 @@ static int send_plain(struct memberlist_conn *c, const struct buf *plain)
 
 static int send_msg(struct memberlist_conn *c, const struct memberlist_msg *m)
 {
-        CLEANUP(buf_fini) struct buf plain = BUF_INIT;
+        CLEANUP(buf_fini) struct buf plain = {};
 
         memberlist_msg_encode(&plain, m);
         return send_plain(c, &plain);
@@ -264,7 +264,7 @@ static int send_msg(struct memberlist_conn *c, const struct memberlist_msg *m)
 
 static int send_local_state(struct memberlist_conn *c, bool join)
 {
-        CLEANUP(buf_fini) struct buf plain = BUF_INIT;
+        CLEANUP(buf_fini) struct buf plain = {};
 
         swim_local_state(c->ml->swim, join, &plain);
         return send_plain(c, &plain);
@@ -363,7 +363,7 @@ static void redial_with_peer_key(struct memberlist_conn *c)
 
 static void process_input(struct memberlist_conn *c)
 {
-        CLEANUP(buf_fini) struct buf scratch = BUF_INIT;
+        CLEANUP(buf_fini) struct buf scratch = {};
         struct memberlist_bytes plain;
         const char *message = nullptr;
         int r = packet_decode_stream(&plain, &c->ml->packet_conf, &c->stream, (const uint8_t *)c->in.p,
@@ -557,7 +557,7 @@ int memberlist_tcp_push_pull(
 int memberlist_tcp_ping(struct memberlist *ml, const struct swim_addr *to, const char *node, uint32_t seq,
         uint64_t timeout_ms)
 {
-        CLEANUP(buf_fini) struct buf plain = BUF_INIT;
+        CLEANUP(buf_fini) struct buf plain = {};
         struct memberlist_msg m = { .type = MEMBERLIST_MSG_PING,
                 .seq = seq,
                 .node = { (const uint8_t *)node, strlen(node) },

@@ -163,7 +163,7 @@ static bool is_member(void *ctx, const struct swim_addr *at)
 static void run_joins(struct memberlist *ml)
 {
         uint64_t now = uv_now(ml->loop), timeout = MAX(ml->conf.tuning.tcp_timeout / 5, 1u);
-        struct member_addresses a = { .n = 0 };
+        struct member_addresses a = {};
         struct swim_member m;
         struct swim_addr to;
 

@@ -10,7 +10,7 @@
 
 int exclude_file_load(struct exclude **ret, const char *path, struct err *e)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
         int r = read_file(&text, path, 0, EXCLUDE_BYTES_MAX);
 
         if (r == ERR_TOO_BIG)

@@ -217,7 +217,7 @@ static void kinds_parse(struct linktab_kind_info *ret, const struct rtnl_attribu
  * be ignored. */
 static bool link_parse(struct linktab_link *l, struct rtnl_span s)
 {
-        struct linktab_kind_info kinds = { .shares_lan = false };
+        struct linktab_kind_info kinds = {};
         struct ifinfomsg head;
         bool other_netns = false;
         unsigned lower = 0;
@@ -364,7 +364,7 @@ static void new_link(struct linktab *t, struct rtnl_span s, struct linktab_resul
 
 static void del_link(struct linktab *t, struct rtnl_span s, struct linktab_result *result)
 {
-        struct linktab_link deleted = { .index = 0 };
+        struct linktab_link deleted = {};
         size_t at;
 
         if (!link_parse(&deleted, s))
@@ -498,7 +498,7 @@ void linktab_apply(struct linktab *t, const void *bytes, size_t len, struct link
 {
         struct rtnl_span s = { bytes, len };
 
-        *result = (struct linktab_result){ .changed = false };
+        *result = (struct linktab_result){};
         for (struct rtnl_message m; rtnl_next_message(&m, &s);)
                 apply_message(t, &m, result);
 }

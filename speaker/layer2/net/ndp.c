@@ -84,7 +84,7 @@ static bool is_solicitation_or_advertisement(const uint8_t *icmp)
 
 int ndp_parse(struct ndp_msg *ret, const uint8_t *frame, size_t len)
 {
-        struct ndp_msg m = { .type = 0 };
+        struct ndp_msg m = {};
         const uint8_t *ip6 = frame + IP6, *icmp = frame + ICMP6;
         size_t payload;
 

@@ -281,7 +281,7 @@ struct node_macs_result node_macs_find(
         bool is_wanted;
 
         if (!e)
-                return (struct node_macs_result){ .address = nullptr };
+                return (struct node_macs_result){};
         if (now_ms >= e->next_sweep_ms) {
                 e->retry_ms = MIN(MAX(2 * e->retry_ms, (uint32_t)RETRY_MS), (uint32_t)REFRESH_MS);
                 e->next_sweep_ms = now_ms + e->retry_ms;

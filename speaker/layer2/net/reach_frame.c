@@ -315,7 +315,7 @@ static bool parse_message(struct reach_input *in, const uint8_t *frame, size_t l
 
 int reach_parse(struct reach_input *ret, const uint8_t *frame, size_t len)
 {
-        struct reach_input in = { .token = 0 };
+        struct reach_input in = {};
         bool ok;
 
         if (len < ETH_HEADER_LEN || !eth_mac_is_unicast(frame))

@@ -105,7 +105,7 @@ static void report_other_responder(struct failover_events *fe, struct l2view *vi
 
 static void report_blocked(struct failover_events *fe, struct l2view *view, const struct failover_event *ev)
 {
-        CLEANUP(buf_fini) struct buf message = BUF_INIT;
+        CLEANUP(buf_fini) struct buf message = {};
         const char *node = ev->node ? ev->node : "unknown";
         const struct ip *shared = inventory_ip_shared_with(fe->inventory, node);
         char ip[IP_TEXT_MAX];

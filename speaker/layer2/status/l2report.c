@@ -327,7 +327,7 @@ void l2report_set_speaker_nodes(struct l2report *nr, const char *const *absent, 
 static void on_kernel_timer(uv_timer_t *t)
 {
         struct l2report *nr = container_of(t, struct l2report, kernel_timer);
-        struct strictarp current = { .n = 0 };
+        struct strictarp current = {};
         struct ip ips[STRICTARP_MAX];
         size_t n;
 

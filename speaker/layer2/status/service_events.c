@@ -64,7 +64,7 @@ static bool same_pool_and_ifaces(const struct l2view_address *a, const struct l2
 static void log_announced_group(
         const struct service_events *se, const struct l2view_change *c, size_t at, const char *service)
 {
-        CLEANUP(buf_fini) struct buf ips = BUF_INIT, interfaces = BUF_INIT;
+        CLEANUP(buf_fini) struct buf ips = {}, interfaces = {};
         const struct l2view_address *first = &c->addresses[at];
         char ip[IP_TEXT_MAX];
 
@@ -114,7 +114,7 @@ static const char *reason_detail(const struct l2view_address *a)
 
 static void log_withdrawn(const struct l2view_address *a, const char *service)
 {
-        CLEANUP(buf_fini) struct buf ips = BUF_INIT;
+        CLEANUP(buf_fini) struct buf ips = {};
 
         add_ip(&ips, &a->ip);
         buf_adds(&ips, "]"); /* Upstream MetalLB logs this field as a list. */
@@ -144,7 +144,7 @@ static void format_failure(struct buf *b, const struct service_events *se, const
 static void report_failed(const struct service_events *se, const struct l2view_change *c,
         const struct l2view_address *a, const char *service)
 {
-        CLEANUP(buf_fini) struct buf interfaces = BUF_INIT, message = BUF_INIT;
+        CLEANUP(buf_fini) struct buf interfaces = {}, message = {};
         bool missing = a->reason == REASON_NO_INTERFACE && a->n_interfaces > 0;
         char ip[IP_TEXT_MAX];
 
@@ -206,7 +206,7 @@ static void log_not_announced(
 
 void service_events_report_reasons(const struct service_events *se, const struct l2view_change *c)
 {
-        CLEANUP(buf_fini) struct buf name = BUF_INIT;
+        CLEANUP(buf_fini) struct buf name = {};
 
         buf_addf(&name, "%s/%s", c->ns, c->name);
         if (c->no_address_reason == REASON_INVALID_IP)
@@ -230,7 +230,7 @@ void service_events_report_reasons(const struct service_events *se, const struct
 void service_events_report_change(
         struct service_events *se, const struct l2view_change *c, bool already_recorded)
 {
-        CLEANUP(buf_fini) struct buf name = BUF_INIT;
+        CLEANUP(buf_fini) struct buf name = {};
         const char *service;
 
         buf_addf(&name, "%s/%s", c->ns, c->name);

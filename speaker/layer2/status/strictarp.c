@@ -31,7 +31,7 @@ void strictarp_add(struct strictarp *s, const char *iface, const struct ip *ip)
 
 struct strictarp strictarp_only_ipvs(const struct strictarp *all)
 {
-        struct strictarp kept = { .n = 0 };
+        struct strictarp kept = {};
 
         for (size_t i = 0; i < all->n; i++)
                 if (strcmp(all->v[i].iface, NODEREPORT_IPVS_IFACE) == 0)

@@ -105,7 +105,7 @@ static void prefer_reachable(struct l2view *v, const struct l2view_vip *vip, con
         size_t n_all, size_t chosen[static N_BY_REACH])
 {
         /* For each reachability, the first positions in `order` that have it. */
-        size_t found[NODE_META_REACHABLE + 1][N_BY_REACH], count[NODE_META_REACHABLE + 1] = { 0 };
+        size_t found[NODE_META_REACHABLE + 1][N_BY_REACH], count[NODE_META_REACHABLE + 1] = {};
         const size_t *order;
         size_t at = 0;
 
@@ -140,7 +140,7 @@ void l2view_build_candidates(
 {
         const struct cluster_tables *t = cluster_tables(v->cluster);
         const struct elect_node_result *ranks = v->ranks.p;
-        struct ifset *interfaces[CANDIDATE_LIST_MAX] = { nullptr };
+        struct ifset *interfaces[CANDIDATE_LIST_MAX] = {};
         struct candidate_list_entry entries[CANDIDATE_LIST_MAX];
         struct candidate_list *list = nullptr;
         size_t chosen[ELECT_CANDIDATES_MAX];

@@ -120,7 +120,7 @@ size_t l2view_elect_vip(struct l2view *v, struct l2view_vip *vip)
         const size_t self = cluster_tables(v->cluster)->self_index;
         struct elect_result res = { .reason = REASON_IP_NOT_ALLOWED, .chosen = SIZE_MAX };
         struct ifset *interfaces;
-        struct elect_input in = { 0 };
+        struct elect_input in = {};
         char text[IP_TEXT_MAX];
         size_t n = 0, n_placed = 0;
         struct ip key;

@@ -33,7 +33,7 @@ static struct desired_local_pods find_local_pods(
         const size_t n_ready = count_all_ready(s);
         const size_t n_used = n_ready > 0 ? n_ready : view_count_endpoints(s, nullptr);
         const size_t limit = is_random ? n_used / 2 : 0;
-        struct desired_local_pods local = { { 0 } };
+        struct desired_local_pods local = {};
 
         for (size_t i = 0; i < candidate_list_count(list) && n_used > 0; i++) {
                 const char *node = list->entries[i].node;

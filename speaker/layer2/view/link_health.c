@@ -22,7 +22,7 @@ struct link_health_entry {
 void link_health_fini(struct link_health *health)
 {
         free(health->links);
-        *health = (struct link_health){ .n = 0 };
+        *health = (struct link_health){};
 }
 
 static const struct link_health_entry *find_by_name(const struct link_health *health, const char *name)

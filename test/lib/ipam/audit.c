@@ -59,7 +59,7 @@ static void audit_former_order(const struct ipam *m, const struct ipam_pool *p,
 
 static void audit_free_ranges(const struct ipam *m, const struct ipam_pool *p, size_t f)
 {
-        struct u128 sum = { 0, 0 };
+        struct u128 sum = {};
         const struct ipam_free_range *last = nullptr;
 
         TREE_FOREACH (n, &p->free[f]) {
@@ -110,7 +110,7 @@ static size_t count_services(const struct ipam *m, const struct ipam_pool *p)
 
 static void audit_pool(const struct ipam *m, const struct ipam_pool *p)
 {
-        uint64_t assigned[2] = { 0, 0 };
+        uint64_t assigned[2] = {};
 
         TREE_FOREACH (n, &m->allocs) {
                 const struct ipam_alloc *alloc = container_of(n, struct ipam_alloc, by_ip);

@@ -154,7 +154,7 @@ static void parse_pool_args(
 
 static struct object *pool_from(const char *name, const char *text)
 {
-        CLEANUP(buf_fini) struct buf meta = BUF_INIT, spec = BUF_INIT, allocation = BUF_INIT;
+        CLEANUP(buf_fini) struct buf meta = {}, spec = {}, allocation = {};
         CLEANUP(freep) char *copy = strdup(text);
         int64_t age = 0;
 
@@ -236,7 +236,7 @@ static void cmd_subnets(struct ipam_fixture *w, char *args)
 
 static void cmd_ns(struct ipam_fixture *w, const char *name, char *args)
 {
-        CLEANUP(buf_fini) struct buf meta = BUF_INIT;
+        CLEANUP(buf_fini) struct buf meta = {};
         const char *arg;
         size_t i;
 
@@ -361,9 +361,9 @@ static void add_excess(struct buf *meta)
 
 static void cmd_svc(struct ipam_fixture *w, const char *key, char *args)
 {
-        struct svc_text t = { BUF_INIT, BUF_INIT, BUF_INIT, "LoadBalancer", "4", "SingleStack", 0, false };
+        struct svc_text t = { {}, {}, {}, "LoadBalancer", "4", "SingleStack", 0, false };
         struct ipam_fixture_svc *s = ipam_fixture_find_svc(w, key);
-        CLEANUP(buf_fini) struct buf all = BUF_INIT;
+        CLEANUP(buf_fini) struct buf all = {};
         const char *arg;
 
         while ((arg = strsep(&args, " ")))
@@ -403,7 +403,7 @@ struct ipam_fixture_svc *ipam_fixture_find_svc(struct ipam_fixture *w, const cha
 
 const struct service *ipam_fixture_service(struct ipam_fixture_svc *s)
 {
-        CLEANUP(buf_fini) struct buf meta = BUF_INIT, status = BUF_INIT;
+        CLEANUP(buf_fini) struct buf meta = {}, status = {};
         char ns[64];
         const char *slash = strchr(s->key, '/');
 

@@ -10,7 +10,7 @@
 
 static void store_ingress(struct ipam_fixture_svc *s, const struct plan *p)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         for (size_t i = 0; i < p->n_ingress; i++) {
                 const struct service_ingress *in = &p->ingress[i];
@@ -45,7 +45,7 @@ static void drop_old_pool(struct ipam_fixture_svc *s)
 
 static void store(struct ipam_fixture_svc *s, const struct plan *p)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         if (p->ingress_differs)
                 store_ingress(s, p);

@@ -44,7 +44,7 @@ static bool older(const struct model *m, int a, int b)
 
 void model_validate_pools(struct model *m)
 {
-        bool done[MODEL_POOLS] = { false };
+        bool done[MODEL_POOLS] = {};
 
         for (int round = 0; round < MODEL_POOLS; round++) {
                 int oldest = MODEL_NONE;
@@ -408,7 +408,7 @@ int model_former_position(const struct model_former *l, int ip)
 struct model_former model_expected_former(const struct model_svc *s, bool v6)
 {
         const struct model_former *old = &s->was_former[v6];
-        struct model_former l = { .n = 0 };
+        struct model_former l = {};
         int limit = MODEL_REMEMBERS;
 
         for (int i = 0; i < s->n_now; i++)

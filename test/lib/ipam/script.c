@@ -62,7 +62,7 @@ static int allocate(struct ipam_fixture *w, const char *key, struct ipam_rejecti
 
 static void do_alloc(struct ipam_fixture *w, const char *key)
 {
-        struct ipam_rejection_list lost = { .n = 0 }, rejections = { .n = 0 };
+        struct ipam_rejection_list lost = {}, rejections = {};
         int r = allocate(w, key, &lost, &rejections);
         static const struct {
                 int code;
@@ -82,7 +82,7 @@ static void do_alloc(struct ipam_fixture *w, const char *key)
 
 static void do_claim(struct ipam_fixture *w, const char *key, char *args)
 {
-        struct ipam_rejection_list rejections = { .n = 0 };
+        struct ipam_rejection_list rejections = {};
         struct ip ips[2];
         const char *word;
         size_t n = 0;

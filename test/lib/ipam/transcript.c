@@ -60,7 +60,7 @@ static const char *find_script(const char *text, int row)
 
 int transcript_rows(const char *path)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
         int n = 0;
 
         read_text(&text, path);
@@ -128,7 +128,7 @@ static void report_difference(const char *path, const char *want, const char *go
 
 void transcript_check(const char *path, int row, void (*run_step)(struct ipam_fixture *w, const char *line))
 {
-        CLEANUP(buf_fini) struct buf want = BUF_INIT, got = BUF_INIT;
+        CLEANUP(buf_fini) struct buf want = {}, got = {};
         const char *update = getenv("UPDATE_GOLDEN"), *text, *start, *end;
 
         read_text(&want, path);

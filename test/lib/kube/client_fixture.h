@@ -103,7 +103,7 @@ static inline UNUSED void client_fixture_open_conf(struct client_fixture *w, fak
         const struct kube_limits *limits, const struct kube_conf *more)
 {
         struct kube_conf conf = *more;
-        struct err e = { 0 };
+        struct err e = {};
         int r;
 
         ck_assert_int_eq(uv_loop_init(&w->loop), 0);
@@ -119,7 +119,7 @@ static inline UNUSED void client_fixture_open_conf(struct client_fixture *w, fak
 static inline UNUSED void client_fixture_open(
         struct client_fixture *w, fake_handler handler, const struct kube_limits *limits)
 {
-        client_fixture_open_conf(w, handler, limits, &(struct kube_conf){ .server = nullptr });
+        client_fixture_open_conf(w, handler, limits, &(struct kube_conf){});
 }
 
 static inline UNUSED void client_fixture_close(struct client_fixture *w)

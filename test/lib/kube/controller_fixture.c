@@ -43,7 +43,7 @@ void controller_fixture_init(struct controller_fixture *s)
         struct kube_limits limits = { .max_in_flight = 32 };
 
         ck_assert_int_eq(log_set_level("none"), 0);
-        *s = (struct controller_fixture){ .want = 0 };
+        *s = (struct controller_fixture){};
         ck_assert_int_eq(uv_loop_init(&s->loop), 0);
         s->api = fake_cluster_new(&s->loop);
         fake_cluster_set_fault(s->api, inject_fault, s);

@@ -258,7 +258,7 @@ static void respond_object(
 
 static void list(struct fake_cluster *f, struct fake_conn *c, int fault, const struct fake_cluster_request *q)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         bool first = true;
 
         buf_addf(&out, "{\"kind\":\"List\",\"metadata\":{\"resourceVersion\":\"%u\"},\"items\":[", f->rv);
@@ -383,7 +383,7 @@ static void create(struct fake_cluster *f, struct fake_conn *c, int fault,
  * of the path, and the fields of @q point into that copy. */
 static bool parse_path(struct fake_cluster_request *q, char *parts)
 {
-        char *seg[SEG_MAX] = { nullptr }, *p = parts;
+        char *seg[SEG_MAX] = {}, *p = parts;
         size_t n = 0, at;
 
         parts[strcspn(parts, "?")] = '\0';

@@ -99,7 +99,7 @@ void fake_raw(struct fake_conn *c, const char *bytes, size_t len)
 
 static void send_headers(struct fake_conn *c, int status, const char *headers, const char *framing)
 {
-        struct buf b = BUF_INIT;
+        struct buf b = {};
 
         buf_addf(&b, "HTTP/1.1 %d Answer\r\nContent-Type: application/json\r\n%s%s\r\n\r\n", status, headers,
                 framing);
@@ -123,7 +123,7 @@ void fake_begin(struct fake_conn *c, int status, const char *headers)
 
 void fake_chunk_n(struct fake_conn *c, const char *bytes, size_t len)
 {
-        struct buf b = BUF_INIT;
+        struct buf b = {};
 
         if (len == 0)
                 return; /* An empty chunk would end the response. */

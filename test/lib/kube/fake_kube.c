@@ -197,7 +197,7 @@ static void send_watch_events(struct fake_kube *k, struct watch *w)
                         continue;
                 json = cJSON_PrintUnformatted(c->json);
                 {
-                        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+                        CLEANUP(buf_fini) struct buf b = {};
 
                         buf_addf(&b, "{\"type\":\"%s\",\"object\":%s}\n", c->type, json);
                         fake_chunk(w->conn, buf_str(&b));
@@ -317,7 +317,7 @@ static void reply_status(struct fake_conn *c, int status)
 
 static void serve_list(struct fake_kube *k, struct fake_conn *c, const struct target *t)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         bool first = true;
 
         buf_addf(&b, "{\"kind\":\"List\",\"metadata\":{\"resourceVersion\":\"%lu\"},\"items\":[", k->rv);

@@ -133,7 +133,7 @@ static inline UNUSED void add_event(const struct model *m, struct buf *b, const 
 
 static inline UNUSED void flush_watch(struct model *m, unsigned i)
 {
-        struct buf b = BUF_INIT;
+        struct buf b = {};
 
         for (; m->watches[i].sent < m->n_log; m->watches[i].sent++)
                 add_event(m, &b, &m->log[m->watches[i].sent]);
@@ -205,7 +205,7 @@ static inline UNUSED void serve_list(
         unsigned limit = number_after(target, "limit="), at = number_after(target, "continue="), n = 0;
         const char *dot = strstr(target, "continue=");
         unsigned rv = dot ? (unsigned)strtoul(strchr(dot, '.') + 1, nullptr, 10) : list_version(m, target);
-        struct buf items = BUF_INIT, b = BUF_INIT;
+        struct buf items = {}, b = {};
         const char *sep = "";
 
         m->last_list_limit = limit;
@@ -252,7 +252,7 @@ static inline UNUSED void serve_watch(
         struct model *m, struct fake_conn *c, const char *target, enum fault fault)
 {
         unsigned rv = number_after(target, "resourceVersion="), at = 0;
-        struct buf b = BUF_INIT;
+        struct buf b = {};
 
         ck_assert_ptr_nonnull(strstr(target, "allowWatchBookmarks=true"));
         ck_assert_uint_ge(number_after(target, "timeoutSeconds="), 300);
@@ -442,7 +442,7 @@ static inline UNUSED int decode(struct object **ret, const cJSON *json)
 static inline UNUSED void open_client(struct model *m)
 {
         const struct kube_limits limits = { .silence_ms = 2000 };
-        struct kube_conf conf = { .server = nullptr };
+        struct kube_conf conf = {};
 
         decode_model = m;
         m->rv = 100;

@@ -51,7 +51,7 @@ static void add_object(struct buf *out, const struct object_text *t)
 
 struct object *object_make(object_decode_fn decode, const struct object_text *t)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
 
         add_object(&text, t);
         return object_from(decode, "%s", text.p);
@@ -68,7 +68,7 @@ struct object *object_make_listed_service(const struct object_text *t)
 {
         struct object *o = nullptr;
         CLEANUP(stream_freep) struct stream *s = stream_new(STREAM_LIST, 2 << 20, on_service, &o);
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
 
         buf_adds(&text, "{'items':[");
         add_object(&text, t);

@@ -139,8 +139,8 @@ static bool selects_peer(const cJSON *adv, const char *name)
 /* A pool has one CIDR. A second entry stands for an invalid one. */
 static struct ip_prefix cidr_of(const cJSON *pool)
 {
-        struct ip_prefix cidr = { .len = 0 };
-        struct err e = { 0 };
+        struct ip_prefix cidr = {};
+        struct err e = {};
 
         if (ip_prefix_parse(&cidr, field(pool, "addresses")->child->valuestring, &e) < 0)
                 ck_abort_msg("%s", e.text);

@@ -133,5 +133,5 @@ struct reference_change reference_store_request(struct reference_store *s, const
 void reference_store_fini(struct reference_store *s)
 {
         cJSON_Delete(s->versions);
-        *s = (struct reference_store){ .versions = nullptr };
+        *s = (struct reference_store){};
 }

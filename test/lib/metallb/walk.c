@@ -156,8 +156,8 @@ static void drop_repeated_members(cJSON *object)
 
 static void put(struct walk *w, enum reference_kind kind, unsigned i, const char *name, bool is_mistake)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
-        struct draft d = { BUF_INIT, BUF_INIT, BUF_INIT };
+        CLEANUP(buf_fini) struct buf text = {};
+        struct draft d = {};
         cJSON *object;
 
         kinds[kind].draft(w, &d, i, is_mistake);

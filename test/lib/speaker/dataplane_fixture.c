@@ -56,7 +56,7 @@ static void on_event(void *ctx, const struct dataplane_event *ev)
 void dataplane_fixture_start(struct dataplane_fixture *b, const struct dataplane_conf *conf)
 {
         struct dataplane_conf c = { .node = "n1" };
-        struct err e = { 0 };
+        struct err e = {};
 
         memset(b, 0, sizeof(*b));
         if (conf)
@@ -344,7 +344,7 @@ void dataplane_fixture_until_announced(
 
 double dataplane_fixture_metric(struct dataplane_fixture *b, const char *series)
 {
-        CLEANUP(buf_fini) struct buf page = BUF_INIT;
+        CLEANUP(buf_fini) struct buf page = {};
         const char *at;
 
         metrics_print(b->reg, &page);

@@ -181,7 +181,7 @@ void loopback_members_until_status(struct loopback_members *r, unsigned i, unsig
 
 double loopback_members_metric(struct loopback_members *r, unsigned i, const char *series)
 {
-        CLEANUP(buf_fini) struct buf page = BUF_INIT;
+        CLEANUP(buf_fini) struct buf page = {};
         size_t n = strlen(series);
 
         metrics_print(r->m[i].reg, &page);

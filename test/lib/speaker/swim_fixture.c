@@ -170,7 +170,7 @@ void swim_fixture_run(struct swim_fixture *b, uint64_t ms)
 
 void swim_fixture_deliver(struct swim_fixture *b, unsigned from, const struct memberlist_msg *m)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         struct swim_addr at = swim_fixture_addr(from);
 
         memberlist_msg_encode(&out, m);
@@ -293,7 +293,7 @@ size_t swim_fixture_n_events(const struct swim_fixture *b, enum swim_event_type 
 
 struct swim_member swim_fixture_member(const struct swim_fixture *b, unsigned k)
 {
-        struct swim_member m = { 0 };
+        struct swim_member m = {};
 
         (void)swim_find_member(b->s, swim_fixture_name(k), &m);
         return m;

@@ -199,7 +199,7 @@ static void add_list(struct buf *b, const char *text)
 /* Syntax: node NAME [unavailable] [ready] [cordoned] [ip=ADDRESS] [l:KEY=VALUE] */
 static void exec_node(struct view_script *w, const struct tokens *in)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         buf_addf(&b, "{\"metadata\":{\"name\":\"%s\",\"labels\":", in->v[1]);
         add_labels(&b, in, "l:");
@@ -218,7 +218,7 @@ static void exec_node(struct view_script *w, const struct tokens *in)
 /* Syntax: pool NAME RANGES [l:KEY=VALUE] [born=YEAR] */
 static void exec_pool(struct view_script *w, const struct tokens *in)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         const char *year = "2020";
 
         for (size_t i = 3; i < in->n; i++)
@@ -238,7 +238,7 @@ static void exec_pool(struct view_script *w, const struct tokens *in)
 /* Creates an L2Advertisement. Syntax: ad NAME [spec as JSON without spaces] */
 static void exec_l2adv(struct view_script *w, const struct tokens *in)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         buf_addf(&b, "{\"metadata\":{\"name\":\"%s\",\"namespace\":\"lb\",\"uid\":\"u\"},\"spec\":%s}",
                 in->v[1], in->n > 2 ? in->v[2] : "{}");
@@ -262,7 +262,7 @@ static void add_record(struct buf *b, const struct tokens *in)
  * [layer2=IPS|bgp=IPS] [restored], of which the last give the record of used IPs. A Service has no UID. */
 static void exec_service(struct view_script *w, const struct tokens *in)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         const char *type = "LoadBalancer", *class = nullptr;
 
         for (size_t i = 3; i < in->n; i++) {
@@ -309,7 +309,7 @@ static void exec_service(struct view_script *w, const struct tokens *in)
  * an endpoint without a node name. */
 static void exec_endpointslice(struct view_script *w, const struct tokens *in)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         buf_addf(&b,
                 "{\"metadata\":{\"name\":\"%s\",\"namespace\":\"default\",\"labels\":"

@@ -166,7 +166,7 @@ static int dispatch(struct cli_output *out, struct model *m, enum command comman
 /* Stores the output in @text, with each run of white space replaced by one space. Frees @s. */
 static int run(struct buf *text, struct snapshot *s, enum command command, enum cli_format format)
 {
-        CLEANUP(buf_fini) struct buf raw = BUF_INIT;
+        CLEANUP(buf_fini) struct buf raw = {};
         struct cli_output out = { .buf = &raw, .format = format };
         struct model m;
         int r;
@@ -257,7 +257,7 @@ static const struct {
 
 TEST(commands_show_bgp, .rows = ARRAY_LEN(outputs))
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
         struct snapshot s;
         int r;
 
@@ -270,7 +270,7 @@ TEST(commands_show_bgp, .rows = ARRAY_LEN(outputs))
 
 TEST(check_warns_about_a_peer_beyond_the_limit)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT, peers = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {}, peers = {};
         struct snapshot s;
 
         for (unsigned i = 0; i < BGPCONF_NODE_PEERS_MAX; i++) /* The fixture has one more. */
@@ -289,7 +289,7 @@ static const enum snapshot_kind denied[] = { SNAP_BGPADV, SNAP_BGPPEER, SNAP_BGP
 
 TEST(denied_list_causes_no_problem, .rows = ARRAY_LEN(denied))
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
         struct snapshot s;
 
         bgp_fixture_build(&s, COMMUNITY("1:1") BGPADV("all", "communities: [alias]"));

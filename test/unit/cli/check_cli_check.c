@@ -338,7 +338,7 @@ static const struct {
 TEST(check_reports_probe_results, .rows = ARRAY_LEN(probe_cases))
 {
         struct cli_check_probes probes = { .dry_run_status = probe_cases[_i].dry_run_status };
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         struct cli_output p = { .buf = &out };
         struct snapshot s;
         struct model m;
@@ -384,7 +384,7 @@ TEST(check_runs_before_installation)
                 "FAIL      other controllers   MetalLB in metallb-system/speaker also assigns external IPs. Disable it, or give each load balancer its own loadBalancerClass\n",
                 NO_POOL_ROW,
         };
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         struct cli_check_probes probes = { .dry_run_status = -1 };
         struct cli_output p = { .buf = &out };
         struct snapshot s = SNAPSHOT_INIT;
@@ -416,7 +416,7 @@ TEST(check_runs_before_installation)
 
 TEST(check_prints_expected_row, .rows = ARRAY_LEN(cases))
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         struct cli_output p = { .buf = &out };
         struct snapshot s;
         struct model m;

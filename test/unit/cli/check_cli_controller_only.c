@@ -40,7 +40,7 @@ static void start(int i)
 {
         fixture_build(&snap, cases[i].objects);
         ck_assert_int_eq(model_init(&model, &snap), 0);
-        text = (struct buf)BUF_INIT;
+        text = (struct buf){};
         out = (struct cli_output){ .buf = &text, .arena = model.arena };
 }
 

@@ -82,7 +82,7 @@ static void handle_post(struct fake_conn *c, const struct fake_request *req)
 /* With "reset", every connection is reset. With "reset once", a request that is repeated gets the status 401. */
 static void reset_or_reject(const struct fake_cluster *t, struct fake_conn *c, const struct fake_request *req)
 {
-        static struct buf seen = BUF_INIT;
+        static struct buf seen = {};
         const bool rejects = strcmp(t->denied, "reset once") == 0 && strstr(buf_str(&seen), req->target);
 
         buf_adds(&seen, req->target);
@@ -96,7 +96,7 @@ static void handle_request(void *ctx, struct fake_conn *c, const struct fake_req
 {
         const struct fake_cluster *t = ctx;
         bool single = strstr(req->target, "/services/") != nullptr;
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         const cJSON *o;
         size_t n = 0;
 
@@ -185,7 +185,7 @@ static void fetch_snapshot(
         char url[URL_MAX];
         pid_t pid = start_server(objects, denied, url);
         const struct kube_conf kube = { .server = url };
-        struct err e = { 0 };
+        struct err e = {};
 
         *s = (struct snapshot)SNAPSHOT_INIT;
         conf->kube = &kube;
@@ -203,7 +203,7 @@ TEST(login_page_is_not_an_api_server)
         pid_t pid = start_server("", "html", url);
         const struct kube_conf kube = { .server = url };
         const struct fetch_conf conf = { .kube = &kube, .kinds = KINDS, .timeout_s = 20 };
-        struct err e = { 0 };
+        struct err e = {};
 
         ck_assert_int_eq(fetch_from_cluster(&s, &conf, &e), ERR_MALFORMED);
         (void)snprintf(want, sizeof(want),
@@ -222,7 +222,7 @@ TEST(list_is_repeated_after_a_reset, .rows = 2)
         pid_t pid = start_server("", _i ? "reset once" : "reset", url);
         const struct kube_conf kube = { .server = url };
         const struct fetch_conf conf = { .kube = &kube, .kinds = KINDS, .timeout_s = 20 };
-        struct err e = { 0 };
+        struct err e = {};
 
         ck_assert_int_eq(fetch_from_cluster(&s, &conf, &e), _i ? ERR_DENIED : -ECONNRESET);
         ck_assert_msg(strstr(e.text, _i ? "rejected the credentials" : "cannot reach"), "%s", e.text);
@@ -239,7 +239,7 @@ TEST(list_is_repeated_after_a_reset, .rows = 2)
 
 TEST(pools_in_other_namespaces_are_ignored)
 {
-        struct fetch_conf conf = { .kube = nullptr };
+        struct fetch_conf conf = {};
         struct snapshot s;
 
         fetch_snapshot(&s,
@@ -363,7 +363,7 @@ static const struct {
 TEST(restricted_user_sees_service_conditions, .rows = ARRAY_LEN(tenant_cases))
 {
         struct fetch_conf conf = { .service_ns = "shop", .service_name = "web" };
-        CLEANUP(buf_fini) struct buf out = BUF_INIT, all = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {}, all = {};
         struct cli_output p = { .buf = &out };
         struct snapshot s;
         struct model m;
@@ -459,13 +459,13 @@ static const char leaky_objects[] = "---\napiVersion: v1\nkind: Pod\n" LEAKY_MET
 /* Writes a bug report of the fixture cluster and leaky_objects, and reads the file into @archive. */
 static void make_bug_report(struct buf *archive, struct buf *summary, const char *denied)
 {
-        CLEANUP(buf_fini) struct buf objects = BUF_INIT;
+        CLEANUP(buf_fini) struct buf objects = {};
         char dir[] = "/tmp/check_cli_fetch.XXXXXX", path[64], url[URL_MAX], chunk[65536];
         const struct kube_conf kube = { .server = url };
         const struct bug_report_conf conf = {
                 .kube = &kube, .path = path, .now_s = 1800000000, .timeout_s = 20
         };
-        struct err e = { 0 };
+        struct err e = {};
         pid_t pid;
         FILE *f;
 
@@ -494,7 +494,7 @@ TEST(bug_report_has_everything_but_secrets)
                 "--key=REDACTED", "\"value\":\"7000\"", "\"name\":\"clash\"", "HTTPS_PROXY",
                 "{\\\"mode\\\":\\\"ipvs\\\"}", "node-reports/n2.json", "true&container=speaker",
                 "previous=true&container=speaker", "\"hook\"" };
-        CLEANUP(buf_fini) struct buf archive = BUF_INIT, summary = BUF_INIT;
+        CLEANUP(buf_fini) struct buf archive = {}, summary = {};
         struct snapshot s = SNAPSHOT_INIT;
 
         make_bug_report(&archive, &summary, "");
@@ -513,7 +513,7 @@ TEST(bug_report_has_everything_but_secrets)
 
 TEST(bug_report_names_denied_parts, .rows = 2)
 {
-        CLEANUP(buf_fini) struct buf archive = BUF_INIT, summary = BUF_INIT;
+        CLEANUP(buf_fini) struct buf archive = {}, summary = {};
         struct snapshot s = SNAPSHOT_INIT;
 
         make_bug_report(&archive, &summary, _i ? "/log" : "/pods");
@@ -542,9 +542,9 @@ static const struct {
 
 TEST(bad_archives_are_rejected, .rows = ARRAY_LEN(bad_archives))
 {
-        CLEANUP(buf_fini) struct buf archive = BUF_INIT;
+        CLEANUP(buf_fini) struct buf archive = {};
         struct snapshot s = SNAPSHOT_INIT;
-        struct err e = { 0 };
+        struct err e = {};
 
         for (size_t i = 0; i < bad_archives[_i].copies; i++)
                 tar_add(&archive, BUG_REPORT_DIR, bad_archives[_i].name, bad_archives[_i].content,
@@ -560,8 +560,7 @@ TEST(bad_archives_are_rejected, .rows = ARRAY_LEN(bad_archives))
 TEST(bad_entry_is_named_in_full, .rows = 2)
 {
         CLEANUP(buf_fini)
-        struct buf archive = BUF_INIT, dir = BUF_INIT, content = BUF_INIT, message = BUF_INIT,
-                   want = BUF_INIT;
+        struct buf archive = {}, dir = {}, content = {}, message = {}, want = {};
         struct snapshot s = SNAPSHOT_INIT;
         struct err e = { .whole = &message };
 

@@ -16,7 +16,7 @@
 static int read_as(struct snapshot *s, const char *text, size_t len, bool to_apply, struct err *e)
 {
         char path[] = "/tmp/check_explain_files.XXXXXX";
-        CLEANUP(buf_fini) struct buf message = BUF_INIT;
+        CLEANUP(buf_fini) struct buf message = {};
         int fd = mkstemp(path), r;
 
         ck_assert_int_ge(fd, 0);
@@ -57,7 +57,7 @@ TEST(parse_errors_are_explained, .rows = ARRAY_LEN(malformed_cases))
 {
         struct snapshot s = SNAPSHOT_INIT;
         const char *text = malformed_cases[_i].text;
-        struct err e = { 0 };
+        struct err e = {};
 
         ck_assert_int_eq(read_text(&s, text, strlen(text), &e), ERR_MALFORMED);
         ck_assert_str_eq(e.text, malformed_cases[_i].message);
@@ -122,7 +122,7 @@ TEST(files_to_apply_name_the_cause, .rows = ARRAY_LEN(pasted_cases))
 {
         struct snapshot s = SNAPSHOT_INIT;
         const char *text = pasted_cases[_i].text, *message = pasted_cases[_i].message;
-        struct err e = { 0 };
+        struct err e = {};
 
         ck_assert_msg((read_as(&s, text, strlen(text), true, &e) == 0) == (message[0] == '\0'), "%s", e.text);
         ck_assert_str_eq(e.text, message);
@@ -137,7 +137,7 @@ TEST(concatenated_json_is_accepted)
                 "{\"apiVersion\": \"v1\", \"kind\": \"Node\", \"metadata\": {\"name\": \"a\"}}]}\n"
                 "{\"apiVersion\": \"v1\", \"kind\": \"Node\", \"metadata\": {\"name\": \"b\"}}\n";
         struct snapshot s = SNAPSHOT_INIT;
-        struct err e = { 0 };
+        struct err e = {};
 
         ck_assert_msg(read_text(&s, text, sizeof(text) - 1, &e) == 0, "%s", e.text);
         ck_assert_uint_eq(s.lists[SNAP_NODE].n, 2);
@@ -148,7 +148,7 @@ TEST(concatenated_json_is_accepted)
 TEST(nul_byte_is_rejected)
 {
         struct snapshot s = SNAPSHOT_INIT;
-        struct err e = { 0 };
+        struct err e = {};
 
         ck_assert_int_eq(read_text(&s, "a\0:\0 \0", 6, &e), ERR_MALFORMED);
         ck_assert_str_eq(e.text, "byte 2: control characters are not allowed");
@@ -160,7 +160,7 @@ TEST(oversized_yaml_suggests_json)
         size_t len = FETCH_FILE_MAX / 10 + 1;
         CLEANUP(freep) char *text = malloc(len);
         struct snapshot s = SNAPSHOT_INIT;
-        struct err e = { 0 };
+        struct err e = {};
 
         ck_assert_ptr_nonnull(text);
         memset(text, '#', len);
@@ -178,7 +178,7 @@ static const char *const truncated_files[] = {
 TEST(truncated_file_is_rejected, .rows = ARRAY_LEN(truncated_files))
 {
         struct snapshot s = SNAPSHOT_INIT;
-        struct err e = { 0 };
+        struct err e = {};
 
         ck_assert_int_eq(read_text(&s, truncated_files[_i], strlen(truncated_files[_i]), &e), -ENODATA);
         ck_assert_str_eq(e.text, "the file is truncated");
@@ -201,7 +201,7 @@ TEST(dump_requires_services_and_nodes, .rows = ARRAY_LEN(incomplete_cases))
 {
         struct snapshot s = SNAPSHOT_INIT;
         const char *message = incomplete_cases[_i].message;
-        struct err e = { 0 };
+        struct err e = {};
         int r;
 
         ck_assert_int_eq(read_text(&s, incomplete_cases[_i].text, strlen(incomplete_cases[_i].text), &e), 0);
@@ -215,7 +215,7 @@ TEST(dump_requires_services_and_nodes, .rows = ARRAY_LEN(incomplete_cases))
 TEST(dump_requires_pools_only_if_referenced)
 {
         struct snapshot s = SNAPSHOT_INIT;
-        struct err e = { 0 };
+        struct err e = {};
 
         s.from_files = true;
         fixture_add_yaml(&s, SERVICE("web", "", ""));

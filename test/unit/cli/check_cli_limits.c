@@ -32,7 +32,7 @@ TEST(a_long_text_is_truncated)
 
 TEST(a_full_model_is_an_error)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
         CLEANUP(arena_freep) struct arena *full = new_full_arena();
         struct cli_output out = { .buf = &text, .arena = full };
         struct announced_speakers speakers;
@@ -86,10 +86,10 @@ static const struct {
 
 TEST(the_size_of_an_object_is_limited, .rows = ARRAY_LEN(object_sizes))
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
         CLEANUP(json_deletep) cJSON *tree = nullptr;
         struct snapshot s = SNAPSHOT_INIT;
-        struct err e = { 0 };
+        struct err e = {};
 
         buf_addf(&text,
                 "[{\"apiVersion\":\"v1\",\"kind\":\"%s\",\"metadata\":{\"name\":\"big\"},\"x\":[\"%*s\"]}]",
@@ -104,7 +104,7 @@ TEST(the_size_of_an_object_is_limited, .rows = ARRAY_LEN(object_sizes))
 /* A list that is built by repeated copying would fill the arena with this input. */
 TEST(long_lists_need_linear_memory)
 {
-        CLEANUP(buf_fini) struct buf yaml = BUF_INIT, text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf yaml = {}, text = {};
         struct cli_output out = { .buf = &text };
         struct snapshot s;
         struct model m;
@@ -129,7 +129,7 @@ TEST(long_lists_need_linear_memory)
 /* Adds @n Services, of which @per_ip share each IP. */
 static void build_sharers(struct snapshot *s, int n, int per_ip)
 {
-        CLEANUP(buf_fini) struct buf yaml = BUF_INIT;
+        CLEANUP(buf_fini) struct buf yaml = {};
 
         buf_adds(&yaml, POOL("many", "addresses: [10.1.0.0/16]"));
         for (int i = 0; i < n; i++)

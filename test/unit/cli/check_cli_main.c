@@ -156,7 +156,7 @@ static const struct {
 TEST(commands_give_expected_output_and_exit_code, .rows = ARRAY_LEN(cases))
 {
         char dir[] = "/tmp/check_explain_main.XXXXXX", out[OUT_MAX];
-        CLEANUP(buf_fini) struct buf now = BUF_INIT;
+        CLEANUP(buf_fini) struct buf now = {};
         int back = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC), r;
 
         ck_assert(back >= 0 && mkdtemp(dir) && chdir(dir) == 0);
@@ -208,7 +208,7 @@ TEST(only_a_slow_credential_plugin_gets_advice, .rows = ARRAY_LEN(credential_plu
 {
         char path[] = "/tmp" SAME_DIRECTORY SAME_DIRECTORY SAME_DIRECTORY "/check_cli_main.XXXXXX",
              out[OUT_MAX];
-        CLEANUP(buf_fini) struct buf config = BUF_INIT;
+        CLEANUP(buf_fini) struct buf config = {};
         int r;
 
         ck_assert_int_eq(close(mkstemp(path)), 0);
@@ -257,7 +257,7 @@ static const struct {
 
 TEST(long_path_does_not_shorten_a_message, .rows = ARRAY_LEN(long_path_cases))
 {
-        CLEANUP(buf_fini) struct buf path = BUF_INIT, line = BUF_INIT;
+        CLEANUP(buf_fini) struct buf path = {}, line = {};
         char dir[] = "/tmp/check_cli_main.XXXXXX", out[OUT_MAX];
         const char *end = long_path_cases[_i].end;
 
@@ -296,7 +296,7 @@ TEST(write_error_is_reported)
 TEST(too_many_objects_are_an_error, .timeout_s = 60)
 {
         char path[] = "/tmp/check_cli_main.XXXXXX", line[64], out[OUT_MAX];
-        CLEANUP(buf_fini) struct buf json = BUF_INIT;
+        CLEANUP(buf_fini) struct buf json = {};
         int fd = mkstemp(path), r;
 
         ck_assert(fd >= 0 && close(fd) == 0);
@@ -320,7 +320,7 @@ TEST(too_many_objects_are_an_error, .timeout_s = 60)
 TEST(output_matches_golden_file)
 {
         static char want[OUT_MAX], out[OUT_MAX];
-        CLEANUP(buf_fini) struct buf got = BUF_INIT;
+        CLEANUP(buf_fini) struct buf got = {};
         int back = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC), fd;
         size_t n = 0;
 

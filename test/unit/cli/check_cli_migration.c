@@ -148,7 +148,7 @@ static void stop(void)
 
 static void expect_rows(const struct check_report *report, enum check_level worst, const char *text)
 {
-        CLEANUP(buf_fini) struct buf rows = BUF_INIT;
+        CLEANUP(buf_fini) struct buf rows = {};
 
         for (const struct check_row *row = report->first; row; row = row->next)
                 buf_addf(&rows, "%s\n", row->text);

@@ -86,7 +86,7 @@ TEST(misplaced_object_is_reported_as_cause, .rows = ARRAY_LEN(misplaced_cases))
  * pool. */
 TEST(pools_command_names_misplaced_pool)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         struct snapshot s = SNAPSHOT_INIT;
         struct cli_output p = { .buf = &out };
         struct model m;

@@ -291,7 +291,7 @@ static int run_command(struct cli_output *out, struct model *m, enum command com
 
 TEST(output_names_the_cause, .rows = ARRAY_LEN(cases))
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
         struct cli_output out = { .buf = &text };
         struct snapshot s;
         struct model m;
@@ -309,7 +309,7 @@ TEST(output_names_the_cause, .rows = ARRAY_LEN(cases))
 /* Its CRDs lack ConfigurationState and ServiceBGPStatus, and before 0.14.6 it writes no ServiceL2Status. */
 TEST(healthy_metallb_0_14_has_no_problem, .rows = 2)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
         struct cli_output out = { .buf = &text };
         struct snapshot s = SNAPSHOT_INIT;
         struct model m;

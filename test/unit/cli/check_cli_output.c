@@ -72,7 +72,7 @@ static const struct {
 TEST(command_lines_are_validated, .rows = ARRAY_LEN(command_lines))
 {
         char line[128], *args[ARGS_MAX];
-        struct err e = { 0 };
+        struct err e = {};
         struct cli_options o;
         int r;
 
@@ -101,7 +101,7 @@ TEST(flags_are_stored_in_options)
 TEST(impersonation_flags_become_headers)
 {
         char line[] = "pools --as-group a --as u --as-group=b --as-uid 1", *args[ARGS_MAX];
-        CLEANUP(buf_fini) struct buf headers = BUF_INIT;
+        CLEANUP(buf_fini) struct buf headers = {};
         struct cli_options o;
 
         ck_assert_int_eq(cli_options_parse(&o, split(args, line), args, nullptr), 0);
@@ -124,11 +124,11 @@ TEST(empty_flag_value_means_unset)
 
 TEST(every_command_has_help_and_examples)
 {
-        CLEANUP(buf_fini) struct buf all = BUF_INIT;
+        CLEANUP(buf_fini) struct buf all = {};
 
         cli_options_help(&all, CLI_CMD_NONE, "prog");
         for (enum cli_command c = CLI_CMD_STATUS; c <= CLI_CMD_COMPLETION; c++) {
-                CLEANUP(buf_fini) struct buf out = BUF_INIT;
+                CLEANUP(buf_fini) struct buf out = {};
 
                 cli_options_help(&out, c, "prog");
                 ck_assert_msg(strstr(buf_str(&out), "Examples:\n  ") && strstr(buf_str(&out), "--help"), "%s",
@@ -153,7 +153,7 @@ static const struct {
 
 TEST(arguments_are_completed, .rows = ARRAY_LEN(completions))
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         char line[64], *args[ARGS_MAX];
         const char *want = completions[_i].want;
         struct cli_options typed;
@@ -169,8 +169,8 @@ TEST(arguments_are_completed, .rows = ARRAY_LEN(completions))
 TEST(completion_scripts_are_generated, .rows = 3)
 {
         static const char *const shells[] = { "bash", "zsh", "fish" };
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        struct err e = { 0 };
+        CLEANUP(buf_fini) struct buf out = {};
+        struct err e = {};
 
         ck_assert_int_eq(cli_options_completion_script(&out, shells[_i], "prog", &e), 0);
         ck_assert(strstr(buf_str(&out), "kubectl-metallb __complete"));
@@ -215,7 +215,7 @@ TEST(lists_and_documents_are_loaded_by_kind)
 TEST(table_aligns_columns_and_sanitizes_text, .rows = 2)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         struct cli_output p = { .buf = &out, .arena = a, .use_color = _i == 1 };
         struct cli_table g = CLI_TABLE_INIT(&p);
 
@@ -276,7 +276,7 @@ TEST(encoded_documents_round_trip, .rows = 2)
 {
         static const enum cli_format formats[] = { CLI_FORMAT_JSON, CLI_FORMAT_YAML };
         CLEANUP(json_deletep) cJSON *tree = nullptr;
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         CLEANUP(freep) char *again = nullptr;
 
         make_doc(&out, formats[_i]);

@@ -127,10 +127,10 @@ static int run_plan(
 
 TEST(plan_reports_changes)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
 
         for (size_t i = 0; i < ARRAY_LEN(plans); i++) {
-                struct err e = { 0 };
+                struct err e = {};
                 struct snapshot s;
                 int r;
 
@@ -150,8 +150,8 @@ TEST(plan_reports_changes)
  * note. */
 TEST(existing_misplaced_pool_is_accepted)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        struct err e = { 0 };
+        CLEANUP(buf_fini) struct buf out = {};
+        struct err e = {};
         struct snapshot s;
 
         fixture_build(&s, MISPLACED_POOL("x"));
@@ -167,8 +167,8 @@ TEST(plan_fails_without_required_data, .rows = 3)
 {
         static const char by_label[] = POOL("shop",
                 "addresses: [10.0.0.0/24], serviceAllocation: {namespaceSelectors: [{matchLabels: {a: b}}]}");
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        struct err e = { 0 };
+        CLEANUP(buf_fini) struct buf out = {};
+        struct err e = {};
         struct snapshot s;
 
         fixture_build(&s, _i == 0 ? by_label : "");
@@ -185,7 +185,7 @@ TEST(plan_fails_without_required_data, .rows = 3)
 
 TEST(plan_notes_unreadable_lists, .rows = 2)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         struct snapshot s;
 
         fixture_build(&s, "");
@@ -199,7 +199,7 @@ TEST(plan_notes_unreadable_lists, .rows = 2)
 
 TEST(json_output_includes_notes)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         struct snapshot s;
 
         fixture_build(&s, "");
@@ -219,7 +219,7 @@ TEST(json_output_includes_notes)
  * "namespace/name" key, or a very long name. Such Services are left out and counted. */
 TEST(services_with_impossible_names_are_left_out, .rows = 2)
 {
-        CLEANUP(buf_fini) struct buf objects = BUF_INIT, out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf objects = {}, out = {};
         char long_name[2000] = "";
         struct snapshot s;
         struct model m;
@@ -244,7 +244,7 @@ TEST(services_with_impossible_names_are_left_out, .rows = 2)
 /* Plans @n new pools. Stores the CPU time in @ret_cpu. */
 static int plan_many_pools(unsigned n, clock_t *ret_cpu, struct err *e)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         struct snapshot s, files = SNAPSHOT_INIT;
         struct cli_output output = { .buf = &out };
         int r;
@@ -268,7 +268,7 @@ static int plan_many_pools(unsigned n, clock_t *ret_cpu, struct err *e)
 /* Twenty times the pools take about 25 times the CPU time. A quadratic plan would take 400 times as long. */
 TEST(plan_is_linear_up_to_its_limit, .timeout_s = 120)
 {
-        struct err e = { 0 };
+        struct err e = {};
         clock_t few, many;
 
         ck_assert_int_eq(plan_many_pools(PLAN_APPLY_POOLS_MAX / 20, &few, &e), CLI_EXIT_FINDINGS);
@@ -281,10 +281,10 @@ TEST(plan_is_linear_up_to_its_limit, .timeout_s = 120)
 
 TEST(plan_has_the_crds_limit_of_addresses, .rows = 2, .timeout_s = 120)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT, text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {}, text = {};
         CLEANUP(json_deletep) cJSON *json = nullptr;
         struct snapshot s, files = SNAPSHOT_INIT;
-        struct err e = { 0 };
+        struct err e = {};
 
         buf_adds(&text,
                 "{\"apiVersion\":\"metallb.io/v1beta1\",\"kind\":\"IPAddressPool\",\"metadata\":{\"name\":\"many\"},\"spec\":{\"addresses\":[");

@@ -51,7 +51,7 @@ static int run_plan(
         struct buf *text, struct snapshot *current, const char *files, bool prune, enum cli_format f)
 {
         struct snapshot change = SNAPSHOT_INIT;
-        struct err e = { 0 };
+        struct err e = {};
         int r;
 
         fixture_add_yaml(&change, files);
@@ -64,7 +64,7 @@ static int run_plan(
 
 TEST(plan_reports_routes_and_sessions, .rows = ARRAY_LEN(plans))
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
         struct snapshot s;
         int r;
 
@@ -76,7 +76,7 @@ TEST(plan_reports_routes_and_sessions, .rows = ARRAY_LEN(plans))
 
 TEST(plan_warns_about_a_peer_beyond_the_limit, .rows = 2)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT, peers = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {}, peers = {};
         struct snapshot s;
 
         for (unsigned i = 0; i < BGPCONF_NODE_PEERS_MAX - 1 + (unsigned)_i;
@@ -96,7 +96,7 @@ TEST(plan_warns_about_a_peer_beyond_the_limit, .rows = 2)
 
 TEST(document_lists_sessions)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
         CLEANUP(json_deletep) cJSON *json = nullptr;
         struct snapshot s;
 
@@ -109,7 +109,7 @@ TEST(document_lists_sessions)
 
 TEST(redacted_password_is_no_change)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
         struct snapshot s;
 
         bgp_fixture_build(&s, PEER("password: REDACTED"));
@@ -119,7 +119,7 @@ TEST(redacted_password_is_no_change)
 
 TEST(plan_fails_without_the_bgp_objects, .rows = 2)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
         struct snapshot s;
 
         bgp_fixture_build(&s, "");

@@ -127,13 +127,13 @@ static const struct {
 
 TEST(a_dry_run_prints_the_moves, .rows = ARRAY_LEN(runs))
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
         const struct reclaim_name name = { runs[_i].ns, runs[_i].name };
         struct reclaim_command c = { .selection = { runs[_i].ns, &name, name.name != nullptr,
                                              { .scope = runs[_i].scope } },
                 .is_dry_run = true };
         struct cli_output out = { .buf = &text, .format = runs[_i].format };
-        struct err e = { 0 };
+        struct err e = {};
         struct snapshot s;
         struct model m;
 
@@ -195,7 +195,7 @@ static const struct {
 TEST(only_an_ip_that_the_service_has_and_no_other_host_uses_is_a_success, .rows = ARRAY_LEN(answers))
 {
         CLEANUP(snapshot_fini) struct snapshot s, now = SNAPSHOT_INIT;
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
         const struct reclaim_selection all = {};
         struct reclaim_job job;
         struct model m;

@@ -119,7 +119,7 @@ static const struct {
 
 static int check_tree(const cJSON *tree, struct err *e)
 {
-        CLEANUP(buf_fini) struct buf message = BUF_INIT;
+        CLEANUP(buf_fini) struct buf message = {};
         int r = schema_check(tree, &message);
 
         return err_set(e, r, "%s", buf_str(&message));
@@ -135,7 +135,7 @@ static int check(const char *text, struct err *e)
 
 TEST(schema_violations_are_reported, .rows = ARRAY_LEN(cases))
 {
-        struct err e = { 0 };
+        struct err e = {};
         const char *message = cases[_i].message, *actual;
         int r = check(cases[_i].text, &e);
 
@@ -159,7 +159,7 @@ static const struct {
 
 TEST(label_without_a_value_is_an_error, .rows = ARRAY_LEN(without_value))
 {
-        struct err e = { 0 };
+        struct err e = {};
 
         ck_assert_int_eq(check(without_value[_i].text, &e), -EINVAL);
         ck_assert_str_eq(e.text, without_value[_i].message);
@@ -167,7 +167,7 @@ TEST(label_without_a_value_is_an_error, .rows = ARRAY_LEN(without_value))
 
 TEST(kind_and_string_name_are_required)
 {
-        struct err e = { 0 };
+        struct err e = {};
 
         ck_assert_int_eq(check("metadata: {name: a}\n", &e), -EINVAL);
         ck_assert_str_eq(e.text, "an object in the files would be rejected: it has no kind");
@@ -197,7 +197,7 @@ static const struct {
 TEST(name_must_be_rfc1123_subdomain, .rows = ARRAY_LEN(names))
 {
         char text[128];
-        struct err e = { 0 };
+        struct err e = {};
         int r;
 
         (void)snprintf(text, sizeof(text),
@@ -246,7 +246,7 @@ TEST(every_crd_field_is_accepted)
                         continue;
                 cJSON_ArrayForEach (version, json_at(doc, "spec.versions")) {
                         CLEANUP(json_deletep) cJSON *o = sample(json_at(version, "schema.openAPIV3Schema"));
-                        struct err e = { 0 };
+                        struct err e = {};
                         char name[64];
 
                         (void)snprintf(name, sizeof(name), "metallb.io/%s", json_str_at(version, "name", ""));

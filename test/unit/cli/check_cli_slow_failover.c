@@ -44,7 +44,7 @@ static const struct {
 
 TEST(speakers_names_each_running_node_that_has_paused, .rows = ARRAY_LEN(speakers_cases))
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
         struct cli_output out = { .buf = &text, .format = speakers_cases[_i].format };
         struct snapshot s;
         struct model m;

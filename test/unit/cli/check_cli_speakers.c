@@ -34,7 +34,7 @@ static const struct {
 
 TEST(speakers_table_shows_membership, .rows = ARRAY_LEN(cases))
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         struct cli_output p = { .buf = &out };
         struct snapshot s;
         struct model m;

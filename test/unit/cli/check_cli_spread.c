@@ -79,7 +79,7 @@ static int run_why(struct buf *out, const struct snapshot *s, int i)
 
 TEST(why_explains_the_group, .rows = ARRAY_LEN(whys))
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         struct snapshot s;
 
         fixture_build(&s, whys[_i].objects);
@@ -113,9 +113,9 @@ static const struct {
 
 TEST(plan_shows_the_moves, .rows = ARRAY_LEN(plans))
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         struct snapshot s, files = SNAPSHOT_INIT;
-        struct err e = { 0 };
+        struct err e = {};
 
         fixture_build(&s, plans[_i].current);
         fixture_add_yaml(&files, plans[_i].files);

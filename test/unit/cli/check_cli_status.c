@@ -125,7 +125,7 @@ static int run_status(struct buf *out, const struct snapshot *s, enum cli_format
 
 TEST(status_prints_expected_text, .rows = ARRAY_LEN(cases))
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         struct snapshot s;
 
         fixture_build(&s, cases[_i].objects);
@@ -141,7 +141,7 @@ TEST(status_prints_expected_text, .rows = ARRAY_LEN(cases))
 /* "elected" ignores faults, and "candidates" does not. The second move is older than the Service. */
 TEST(document_has_fitness_and_moves)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         struct snapshot s;
 
         fixture_build(&s,

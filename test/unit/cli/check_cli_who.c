@@ -72,7 +72,7 @@ static const struct {
 
 TEST(who_names_the_services_that_had_the_ip, .rows = 2)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         struct cli_output p = { .buf = &out, .format = _i ? CLI_FORMAT_JSON : CLI_FORMAT_TEXT };
         struct snapshot s;
         struct model m;
@@ -96,7 +96,7 @@ TEST(who_names_the_services_that_had_the_ip, .rows = 2)
 
 TEST(who_gives_the_time_and_the_cause_of_a_loss, .rows = 2)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         struct cli_output p = { .buf = &out, .format = _i ? CLI_FORMAT_YAML : CLI_FORMAT_TEXT };
         const char *want = _i ? "cause: \"configuration\"\n  time: \"2027-01-02T03:04:05Z\""
                               : "a/had (taken away by the configuration at 2027-01-02T03:04:05Z)\n";
@@ -116,7 +116,7 @@ TEST(who_gives_the_time_and_the_cause_of_a_loss, .rows = 2)
 
 TEST(who_describes_the_given_ip, .rows = ARRAY_LEN(cases))
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         struct cli_output p = { .buf = &out };
         struct snapshot s;
         struct model m;

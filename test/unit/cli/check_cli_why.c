@@ -453,7 +453,7 @@ static int run_why(struct buf *out, const struct snapshot *s)
 
 TEST(why_names_the_cause, .rows = ARRAY_LEN(causes))
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT, want = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {}, want = {};
         struct snapshot s;
 
         fixture_build(&s, causes[_i].objects);
@@ -467,7 +467,7 @@ TEST(why_names_the_cause, .rows = ARRAY_LEN(causes))
 /* The other nodes come first by name, so n1 and n2 are in the second word of the bitmaps. */
 TEST(interfaces_apply_beyond_the_first_64_nodes)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT, objects = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {}, objects = {};
         struct snapshot s;
 
         for (int i = 0; i < 64; i++)
@@ -547,8 +547,8 @@ static const struct {
 
 TEST(why_works_without_l2status, .rows = ARRAY_LEN(no_l2status_cases))
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT, want = BUF_INIT;
-        CLEANUP(buf_fini) struct buf objects = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {}, want = {};
+        CLEANUP(buf_fini) struct buf objects = {};
         struct snapshot s;
 
         buf_addf(&objects, "%s%s", L2STATUS("''"), no_l2status_cases[_i].objects);
@@ -617,7 +617,7 @@ static const struct {
 
 TEST(why_prints_fitness_and_moves, .rows = ARRAY_LEN(table_cases))
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         struct snapshot s;
 
         fixture_build(&s, table_cases[_i].objects);
@@ -630,7 +630,7 @@ TEST(why_prints_fitness_and_moves, .rows = ARRAY_LEN(table_cases))
 /* Each cause that a speaker can report is put into words, and only the newest moves are printed. */
 TEST(why_explains_every_cause_of_a_move, .first_row = FAILOVER_MOVE_NONE + 1, .rows = FAILOVER_N_MOVES)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT, moves = BUF_INIT, objects = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {}, moves = {}, objects = {};
         const char *cause = failover_move_name((enum failover_move)_i);
         struct snapshot s;
 

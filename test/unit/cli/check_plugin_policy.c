@@ -92,7 +92,7 @@ static const struct {
 
 TEST(policy_is_applied, .rows = ARRAY_LEN(policies))
 {
-        struct err e = { 0 };
+        struct err e = {};
 
         write_file(".kube/kuberc", policies[_i].kuberc);
         ck_assert_int_eq(check_command(policies[_i].command, &e), policies[_i].code);
@@ -101,7 +101,7 @@ TEST(policy_is_applied, .rows = ARRAY_LEN(policies))
 
 TEST(environment_selects_the_file)
 {
-        struct err e = { 0 };
+        struct err e = {};
 
         ck_assert_int_eq(check_command("login", &e), 0);
         write_file(".kube/kuberc", POLICY("DenyAll"));

@@ -91,7 +91,7 @@ static const char base_speakers[] =
 static inline void fixture_add_yaml(struct snapshot *s, const char *yaml)
 {
         CLEANUP(json_deletep) cJSON *tree = nullptr;
-        struct err e = { 0 };
+        struct err e = {};
         int r = yaml_parse_all(&tree, yaml, strlen(yaml), &e);
 
         ck_assert_msg(r == 0, "%s", e.text);

@@ -46,7 +46,7 @@ static inline int output_run(struct cli_output *out, struct model *m, const stru
 
 static inline void output_expect(const struct output_case *c)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
         struct cli_output out = { .buf = &text, .format = c->format, .service_ns = c->argument };
         struct snapshot s;
         struct model m;

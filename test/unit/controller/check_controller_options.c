@@ -41,7 +41,7 @@ TEST(defaults_match_metallb)
 {
         struct controller_options o;
         struct flags_result found;
-        struct err e = { 0 };
+        struct err e = {};
         char store[1024];
 
         ck_assert_int_eq(parse(&o, &found, store, "controller", no_env, &e), 0);
@@ -76,7 +76,7 @@ TEST(validates_certificate_lifetime)
         for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
                 struct controller_options o;
                 struct flags_result found;
-                struct err e = { 0 };
+                struct err e = {};
                 char store[1024];
 
                 ck_assert_int_eq(parse(&o, &found, store, rows[i].line, no_env, &e), 0);
@@ -89,7 +89,7 @@ TEST(reads_the_environment)
 {
         struct controller_options o;
         struct flags_result found;
-        struct err e = { 0 };
+        struct err e = {};
         char store[1024];
 
         ck_assert_int_eq(parse(&o, &found, store, "controller --deployment=x", pod_env, &e), 0);
@@ -140,8 +140,8 @@ static const struct {
 TEST(parses_command_lines, .rows = ARRAY_LEN(command_line_cases))
 {
         struct controller_options o;
-        struct flags_result found = { .help = false };
-        struct err e = { 0 };
+        struct flags_result found = {};
+        struct err e = {};
         char store[1024];
         int r = parse(&o, &found, store, command_line_cases[_i].line, no_env, &e);
 
@@ -215,7 +215,7 @@ static const struct {
 
 TEST(parses_durations, .rows = ARRAY_LEN(duration_cases))
 {
-        struct err e = { 0 };
+        struct err e = {};
         uint64_t ms = 77;
         int r = controller_options_parse_duration(&ms, duration_cases[_i].text, &e);
 

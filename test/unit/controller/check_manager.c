@@ -59,7 +59,7 @@ static void assert_ips_unique(const struct controller_fixture *s)
 
 static void assert_metric(const struct controller_fixture *s, const char *line)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
 
         metrics_print(s->m, &text);
         ck_assert_msg(strstr(buf_str(&text), line) != nullptr, "no %s", line);

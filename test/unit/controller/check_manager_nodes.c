@@ -153,7 +153,7 @@ TEST(denied_node_watch_falls_back_to_listing, .rows = 3)
 
 static void put_ipv6_service(struct controller_fixture *s, const char *name)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         buf_addf(&b,
                 "{\"metadata\":{\"name\":\"%s\",\"namespace\":\"d\"},\"spec\":{\"type\":\"LoadBalancer\","
@@ -165,7 +165,7 @@ static void put_ipv6_service(struct controller_fixture *s, const char *name)
 
 static void put_report_with_subnet(struct controller_fixture *s, const char *subnet)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT, report = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {}, report = {};
 
         buf_addf(&report,
                 "{\"v\":1,\"links\":[{\"n\":\"e\",\"mac\":\"02:00:00:00:00:01\",\"up\":true,\"nets\":[\"%s\"]}]}",

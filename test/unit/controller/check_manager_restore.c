@@ -11,7 +11,7 @@
 
 static void put(struct controller_fixture *s, const char *name, const char *annotations, const char *ip)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
 
         buf_addf(&text,
                 "{\"metadata\":{\"namespace\":\"d\",\"name\":\"%s\",\"annotations\":{%s}},"

@@ -141,7 +141,7 @@ static bool has_no_reclaim(void *ctx)
 
 TEST(a_reclaim_ends_by_itself_if_the_holder_stays)
 {
-        CLEANUP(buf_fini) struct buf service = BUF_INIT;
+        CLEANUP(buf_fini) struct buf service = {};
         struct swap_test r = { .n = 2 };
         char now[32];
 

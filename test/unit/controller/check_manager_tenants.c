@@ -21,7 +21,7 @@ static void put_json(struct controller_fixture *s, const char *resource, struct 
 static void put(struct controller_fixture *s, const char *name, const char *meta, const char *spec,
         const char *status)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
 
         buf_addf(&text,
                 "{'metadata':{'namespace':'d','name':'%s','resourceVersion':'0'%s},'spec':{%s},'status':{%s}}",
@@ -67,7 +67,7 @@ static double oversized(const struct controller_fixture *s)
 
 TEST(ip_of_an_unwieldy_service_is_never_free, .rows = 4)
 {
-        CLEANUP(buf_fini) struct buf meta = BUF_INIT;
+        CLEANUP(buf_fini) struct buf meta = {};
         struct controller_fixture s;
 
         if (_i == 0)
@@ -137,7 +137,7 @@ TEST(ip_from_another_load_balancer_is_not_free_in_a_new_pool)
 
 static void put_pool_for(struct controller_fixture *s, const char *allocation)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
 
         buf_addf(&text,
                 "{'metadata':{'namespace':'lb','name':'p'},'spec':{'addresses':['10.0.0.8/31'],'serviceAllocation':{%s}}}",
@@ -147,7 +147,7 @@ static void put_pool_for(struct controller_fixture *s, const char *allocation)
 
 TEST(only_a_service_that_may_use_a_pool_withholds_its_ips, .rows = 2)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
         struct controller_fixture s;
 
         controller_fixture_init(&s);
@@ -180,7 +180,7 @@ TEST(external_ip_is_withheld_as_soon_as_its_namespace_may_use_the_pool, .rows = 
 
 TEST(label_that_is_not_read_costs_no_ip)
 {
-        CLEANUP(buf_fini) struct buf meta = BUF_INIT;
+        CLEANUP(buf_fini) struct buf meta = {};
         struct controller_fixture s;
 
         controller_fixture_init(&s);
@@ -200,7 +200,7 @@ static int delay_large(void *ctx UNUSED, const struct fake_cluster_request *req)
 
 TEST(large_services_leave_requests_to_others)
 {
-        CLEANUP(buf_fini) struct buf meta = BUF_INIT;
+        CLEANUP(buf_fini) struct buf meta = {};
         struct controller_fixture s;
         char name[32];
 
@@ -223,7 +223,7 @@ TEST(large_services_leave_requests_to_others)
 
 TEST(long_response_to_a_write_is_a_success)
 {
-        CLEANUP(buf_fini) struct buf meta = BUF_INIT;
+        CLEANUP(buf_fini) struct buf meta = {};
         struct controller_fixture s;
         struct metrics_family *writes;
 
@@ -255,7 +255,7 @@ static const struct {
 
 TEST(memory_depends_on_what_is_used, .rows = ARRAY_LEN(sizes))
 {
-        CLEANUP(buf_fini) struct buf meta = BUF_INIT, spec = BUF_INIT;
+        CLEANUP(buf_fini) struct buf meta = {}, spec = {};
         CLEANUP(object_freep) struct object *o = nullptr;
 
         add_labels(&meta, 5000, 63);

@@ -62,7 +62,7 @@ static const struct {
 
 static void put(struct controller_fixture *s, const char *resource, const char *prefix, const char *text)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         for (; *text; text++)
                 if (*text == '@')
@@ -95,7 +95,7 @@ static const char *annotation_of(const struct controller_fixture *s, const char 
 
 TEST(services_keep_ips_after_migration, .rows = ARRAY_LEN(metallb_versions))
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
         CLEANUP(freep) char *first = nullptr;
         unsigned writes;
         struct controller_fixture s;

@@ -69,7 +69,7 @@ static void add_endpointslice(struct buf *b, unsigned i)
 
 static void reply_list(struct fake_conn *c, const char *target)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         bool services = strstr(target, "/services?") != nullptr,
              endpointslices = strstr(target, "endpointslices") != nullptr;
 
@@ -164,7 +164,7 @@ static void fixture_open(void)
                 .reg = nullptr, .node = "n1", .on_event = on_dataplane_event
         };
         struct control_announcer announcer;
-        struct err e = { 0 };
+        struct err e = {};
 
         ck_assert(log_set_level("error") == 0);
         ck_assert_int_eq(uv_loop_init(&w.loop), 0);

@@ -44,7 +44,7 @@ TEST(defaults_match_metallb)
 {
         struct speaker_options o;
         struct flags_result found;
-        struct err e = { 0 };
+        struct err e = {};
         char store[2000];
 
         ck_assert_int_eq(parse(&o, &found, store, "speaker", no_env, &e), 0);
@@ -65,7 +65,7 @@ TEST(environment_supplies_flag_values)
 {
         struct speaker_options o;
         struct flags_result found;
-        struct err e = { 0 };
+        struct err e = {};
         char store[2000];
 
         ck_assert_int_eq(parse(&o, &found, store, "speaker --node-name=n2", pod_env, &e), 0);
@@ -151,7 +151,7 @@ TEST(refresh_interval_accepts_both_flag_names, .rows = ARRAY_LEN(refresh_cases))
 {
         struct speaker_options o;
         struct flags_result found;
-        struct err e = { 0 };
+        struct err e = {};
         char store[2000];
 
         ck_assert_int_eq(parse(&o, &found, store, refresh_cases[_i].line, node_env, &e), refresh_cases[_i].r);
@@ -182,7 +182,7 @@ TEST(failback_delay_is_a_number_or_never, .rows = ARRAY_LEN(failback_cases))
 {
         struct speaker_options o;
         struct flags_result found;
-        struct err e = { 0 };
+        struct err e = {};
         char store[2000];
         int r = parse(&o, &found, store, failback_cases[_i].line, node_env, &e);
 
@@ -199,7 +199,7 @@ TEST(failover_flags_have_defaults, .rows = 3)
                 [FAILOVER_FORWARDING_OFF] = "speaker --forwarding-check=off" };
         struct speaker_options o;
         struct flags_result found;
-        struct err e = { 0 };
+        struct err e = {};
         char store[2000];
 
         ck_assert_int_eq(parse(&o, &found, store, lines[_i], node_env, &e), 0);
@@ -213,7 +213,7 @@ TEST(command_lines_are_parsed_and_validated, .rows = ARRAY_LEN(command_lines))
 {
         struct speaker_options o;
         struct flags_result found;
-        struct err e = { 0 };
+        struct err e = {};
         char store[2000];
 
         ck_assert_msg(
@@ -249,7 +249,7 @@ TEST(memberlist_bind_and_advertise_addresses, .rows = ARRAY_LEN(memberlist_cases
                 .host = memberlist_cases[_i].host };
         const char *listens = memberlist_cases[_i].listens;
         char text[IP_TEXT_MAX];
-        struct err e = { 0 };
+        struct err e = {};
         struct ip bind, at;
 
         ck_assert_int_eq(speaker_options_memberlist_addrs(&bind, &at, &o, &e), listens ? 0 : -EINVAL);
@@ -262,10 +262,10 @@ TEST(memberlist_bind_and_advertise_addresses, .rows = ARRAY_LEN(memberlist_cases
 
 TEST(usage_names_every_flag)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         struct speaker_options o;
         struct flags_result found;
-        struct err e = { 0 };
+        struct err e = {};
         char store[2000];
 
         ck_assert_int_eq(parse(&o, &found, store, "speaker --help", no_env, &e), 0);

@@ -65,7 +65,7 @@ static const struct {
 
 int memberlist_msg_decode_stream(struct memberlist_msg *ret, const uint8_t *bytes, size_t n, size_t *ret_used)
 {
-        struct memberlist_msg m = { 0 };
+        struct memberlist_msg m = {};
         size_t used = 0;
         int r;
 
@@ -249,7 +249,7 @@ int memberlist_push_pull_decode(struct memberlist_push_pull *ret, struct memberl
         struct push_pull_header {
                 int64_t nodes, user_len;
                 bool join;
-        } h = { 0 };
+        } h = {};
         static const struct memberlist_field fields[] = {
                 { "Nodes", MEMBERLIST_FIELD_INT, offsetof(struct push_pull_header, nodes) },
                 { "UserStateLen", MEMBERLIST_FIELD_INT, offsetof(struct push_pull_header, user_len) },
@@ -274,7 +274,7 @@ int memberlist_entry_decode(struct memberlist_entry *ret, struct memberlist_read
         struct decoded_entry {
                 struct memberlist_entry e;
                 int64_t state;
-        } raw = { 0 };
+        } raw = {};
         static const struct memberlist_field fields[] = {
                 { "Name", MEMBERLIST_FIELD_BYTES, offsetof(struct decoded_entry, e.name) },
                 { "Addr", MEMBERLIST_FIELD_BYTES, offsetof(struct decoded_entry, e.addr) },
@@ -317,7 +317,7 @@ int memberlist_compress_decode(struct memberlist_bytes *ret, const uint8_t *byte
         struct compress_header {
                 struct memberlist_bytes buf;
                 uint8_t algo;
-        } h = { 0 };
+        } h = {};
         static const struct memberlist_field fields[] = {
                 { "Algo", MEMBERLIST_FIELD_U8, offsetof(struct compress_header, algo) },
                 { "Buf", MEMBERLIST_FIELD_BYTES, offsetof(struct compress_header, buf) },

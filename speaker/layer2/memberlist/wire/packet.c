@@ -122,7 +122,7 @@ static int parse_label(const struct packet_conf *c, const uint8_t *bytes, size_t
 /* Compresses @plain and appends it to @out as a compress message. */
 static void compress(struct buf *out, const uint8_t *plain, size_t n)
 {
-        CLEANUP(buf_fini) struct buf lzw = BUF_INIT;
+        CLEANUP(buf_fini) struct buf lzw = {};
 
         lzw_encode(&lzw, plain, n);
         memberlist_compress_encode(out, (struct memberlist_bytes){ (uint8_t *)lzw.p, lzw.len });
@@ -133,7 +133,7 @@ static void compress(struct buf *out, const uint8_t *plain, size_t n)
 int packet_encode(struct buf *out, const struct packet_conf *c, const uint8_t *plain, size_t n, bool crc,
         const uint8_t nonce[static PACKET_NONCE_LEN])
 {
-        CLEANUP(buf_fini) struct buf compressed = BUF_INIT, with_crc = BUF_INIT;
+        CLEANUP(buf_fini) struct buf compressed = {}, with_crc = {};
         struct memberlist_aad aad = { .label = c->label, .n_label = label_len(c) };
 
         if (n == 0)
@@ -232,7 +232,7 @@ static void walk_compound(struct message_walker *w, const uint8_t *bytes, size_t
 
 static void walk_compressed(struct message_walker *w, const uint8_t *bytes, size_t n, unsigned depth)
 {
-        CLEANUP(buf_fini) struct buf plain = BUF_INIT;
+        CLEANUP(buf_fini) struct buf plain = {};
         struct memberlist_bytes lzw;
         size_t used;
         int r = memberlist_compress_decode(&lzw, bytes, n, &used);
@@ -273,7 +273,7 @@ void packet_for_each_message(const uint8_t *plain, size_t n,
 int packet_encode_stream(struct buf *out, const struct packet_conf *c, bool outbound, const uint8_t *plain,
         size_t n, const uint8_t nonce[static PACKET_NONCE_LEN])
 {
-        CLEANUP(buf_fini) struct buf compressed = BUF_INIT;
+        CLEANUP(buf_fini) struct buf compressed = {};
         size_t head;
 
         if (n == 0)
@@ -341,7 +341,7 @@ static int plain_length(struct packet_stream *s, const uint8_t *bytes, size_t n,
 /* If the complete message in *plain is compressed, decompresses it into @scratch and updates *plain. */
 static int decompress(struct memberlist_bytes *plain, struct buf *scratch)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         struct memberlist_bytes lzw;
         size_t used;
         int r;
@@ -359,7 +359,7 @@ static int decompress(struct memberlist_bytes *plain, struct buf *scratch)
                 return -EBADMSG;
         buf_fini(scratch); /* plain and lzw may point into scratch, so they are invalid from here on. */
         *scratch = out;
-        out = (struct buf)BUF_INIT;
+        out = (struct buf){};
         *plain = (struct memberlist_bytes){ (uint8_t *)scratch->p, scratch->len };
         return 0;
 }

@@ -812,7 +812,7 @@ static void build_huge(struct buf *text, int kind, unsigned n)
 TEST(huge_lists_use_linear_memory, .rows = ARRAY_LEN(huge), .timeout_s = 60)
 {
         CLEANUP(object_freep) struct object *o = nullptr;
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
         const unsigned n = 8999;
 
         build_huge(&text, _i, n);

@@ -89,7 +89,7 @@ TEST(valid_selectors_survive_invalid_ones)
         ck_assert(!selector_list_matches(&l->node_selectors, &(struct kv_list){ .v = &x, .n = 1 }));
         ck_assert(selector_list_matches(&l->node_selectors, &(struct kv_list){ .v = &y, .n = 1 }));
         ck_assert(!selector_list_matches(&l->service_selectors, &(struct kv_list){ .v = &y, .n = 1 }));
-        ck_assert(!selector_list_matches(&l->service_selectors, &(struct kv_list){ .n = 0 }));
+        ck_assert(!selector_list_matches(&l->service_selectors, &(struct kv_list){}));
         ck_assert_uint_eq(l->n_preferences, 1);
         ck_assert_int_eq(l->preferences[0].weight, 7);
 }

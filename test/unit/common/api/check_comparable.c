@@ -104,7 +104,7 @@ TEST(exempt_ports_are_not_tested, .rows = ARRAY_LEN(exemptions))
 /* The Service is so large that the field mask applies, and it has more unknown annotations than are read. */
 TEST(exemptions_hold_in_a_large_service, .rows = ARRAY_LEN(exemptions))
 {
-        CLEANUP(buf_fini) struct buf meta = BUF_INIT, spec = BUF_INIT;
+        CLEANUP(buf_fini) struct buf meta = {}, spec = {};
         CLEANUP(object_freep) struct object *o = nullptr;
 
         buf_addf(&meta, "'annotations':{'example.com/note':'%0*d'", (int)STREAM_WHOLE_MAX, 0);

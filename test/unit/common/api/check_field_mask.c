@@ -115,7 +115,7 @@ TEST(decoder_reads_only_fields_of_the_mask, .rows = ARRAY_LEN(decoders))
 {
         const struct json_mask *mask = field_mask_of(decoders[_i].type);
         CLEANUP(freep) char *text = strdup(decoders[_i].sample);
-        CLEANUP(buf_fini) struct buf pruned = BUF_INIT;
+        CLEANUP(buf_fini) struct buf pruned = {};
         CLEANUP(json_deletep) cJSON *json = nullptr;
         CLEANUP(object_freep) struct object *o = nullptr;
 

@@ -66,8 +66,8 @@ TEST(valid_selector_compiles_and_matches, .rows = ARRAY_LEN(valid_cases))
         CLEANUP(json_deletep)
         cJSON *json = literal_json(valid_cases[_i].json), *labels_json = literal_json(LABELS);
         const struct selector *s = nullptr;
-        struct kv_list labels = kv_list_from(a, labels_json), none = { 0 };
-        struct err e = { 0 };
+        struct kv_list labels = kv_list_from(a, labels_json), none = {};
+        struct err e = {};
 
         ck_assert_msg(selector_parse(&s, a, json, &e) == 0, "%s: %s", valid_cases[_i].json, e.text);
         ck_assert_str_eq(selector_text(s), valid_cases[_i].text);
@@ -97,7 +97,7 @@ TEST(copy_outlives_its_original, .rows = ARRAY_LEN(valid_cases))
         struct arena *a = arena_new(256);
         const struct selector *s = nullptr;
         struct selector_list l = { &s, 1 }, copy;
-        struct kv_list labels, none = { 0 };
+        struct kv_list labels, none = {};
 
         ck_assert_int_eq(selector_parse(&s, a, json, nullptr), 0);
         selector_list_dup(&copy, own, &l);
@@ -169,7 +169,7 @@ TEST(invalid_selector_is_rejected, .rows = ARRAY_LEN(invalid_cases))
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
         CLEANUP(json_deletep) cJSON *json = literal_json(invalid_cases[_i].json);
         const struct selector *s = nullptr;
-        struct err e = { 0 };
+        struct err e = {};
 
         ck_assert_msg(selector_parse(&s, a, json, &e) == -EINVAL, "%s was accepted", invalid_cases[_i].json);
         ck_assert_ptr_null(s);
@@ -246,7 +246,7 @@ TEST(parses_lists_and_rejects_duplicates, .rows = ARRAY_LEN(lists))
         CLEANUP(json_deletep) cJSON *json = literal_json(lists[_i].json), *labels_json = literal_json(LABELS);
         struct kv_list labels = kv_list_from(a, labels_json);
         struct selector_list l = { nullptr, 77 };
-        struct err e = { 0 };
+        struct err e = {};
         int r = selector_list_parse(&l, a, json, "nodeSelectors", false, &e);
 
         if (lists[_i].message) {
@@ -266,7 +266,7 @@ TEST(absent_list_matches_everything)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
         struct selector_list l = { nullptr, 77 };
-        struct kv_list none = { 0 };
+        struct kv_list none = {};
 
         ck_assert_int_eq(selector_list_parse(&l, a, nullptr, "x", false, nullptr), 0);
         ck_assert_uint_eq(l.n, 0);
@@ -307,7 +307,7 @@ TEST(kv_list_sorts_and_deduplicates)
 TEST(repeated_keys_use_linear_memory)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(64);
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
         CLEANUP(json_deletep) cJSON *json = nullptr;
         struct kv_list l;
 

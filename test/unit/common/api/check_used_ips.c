@@ -29,7 +29,7 @@ static const struct {
 TEST(record_is_read, .rows = ARRAY_LEN(records))
 {
         const struct used_ips record = used_ips_parse(records[_i].message, "u");
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
 
         used_ips_format(&text, &record, "u", "lb");
         ck_assert_int_eq(record.is_valid, records[_i].canonical != nullptr);

@@ -112,14 +112,14 @@ static void overflow_arena(void)
 
 static void grow_buffer(void)
 {
-        struct buf b = BUF_INIT;
+        struct buf b = {};
 
         buf_addc(&b, 'a');
 }
 
 static void overflow_buffer(void)
 {
-        struct buf b = BUF_INIT;
+        struct buf b = {};
 
         buf_add(&b, "", SIZE_MAX);
 }
@@ -195,7 +195,7 @@ static void run_child(struct buf *output, const struct failure *f, void (*report
 
 TEST(failure_writes_one_line_and_exits, .rows = ARRAY_LEN(failures))
 {
-        CLEANUP(buf_fini) struct buf output = BUF_INIT;
+        CLEANUP(buf_fini) struct buf output = {};
 
         run_child(&output, &failures[_i], nullptr);
         ck_assert_str_eq(buf_str(&output), "error: " MESSAGE "\n");
@@ -204,7 +204,7 @@ TEST(failure_writes_one_line_and_exits, .rows = ARRAY_LEN(failures))
 /* All allocations keep failing in the child, so this also shows that the logger needs none. */
 TEST(failure_is_logged_as_one_line_of_json)
 {
-        CLEANUP(buf_fini) struct buf output = BUF_INIT;
+        CLEANUP(buf_fini) struct buf output = {};
         CLEANUP(json_deletep) cJSON *line = nullptr;
 
         run_child(&output, &failures[0], log_fatal);

@@ -86,7 +86,7 @@ static const struct {
 TEST(err_truncates_at_character_boundary, .rows = ARRAY_LEN(truncation_cases))
 {
         char text[300];
-        struct err e = { 0 };
+        struct err e = {};
 
         (void)snprintf(text, sizeof(text), "%0*d%s%s", (int)truncation_cases[_i].pad, 0,
                 truncation_cases[_i].character, "tail");
@@ -101,7 +101,7 @@ TEST(err_truncates_at_character_boundary, .rows = ARRAY_LEN(truncation_cases))
 
 TEST(whole_message_grows)
 {
-        CLEANUP(buf_fini) struct buf whole = BUF_INIT;
+        CLEANUP(buf_fini) struct buf whole = {};
         struct err e = { .whole = &whole };
 
         ck_assert_str_eq(err_message(&e), "");
@@ -129,7 +129,7 @@ TEST(err_name_describes_every_code)
 
 TEST(buf_appends_resets_and_takes)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         char *taken;
 
         ck_assert_str_eq(buf_str(&b), "");
@@ -209,7 +209,7 @@ static const struct {
 
 TEST(buf_escapes_json_strings, .rows = ARRAY_LEN(json_texts))
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         CLEANUP(json_deletep) cJSON *tree = nullptr;
 
         buf_add_json(&b, json_texts[_i].text);
@@ -229,7 +229,7 @@ TEST(buf_converts_csv_to_json_array, .rows = 3)
 {
         static const char *const rows[][2] = { { "", "[]" }, { "a", "[\"a\"]" },
                 { "10.0.0.1,fd00::1", "[\"10.0.0.1\",\"fd00::1\"]" } };
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         buf_add_json_list(&b, rows[_i][0]);
         ck_assert_str_eq(buf_str(&b), rows[_i][1]);
@@ -237,7 +237,7 @@ TEST(buf_converts_csv_to_json_array, .rows = 3)
 
 TEST(buf_percent_encodes_urls)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         buf_add_url(&b, "aZ09-._~/?=&%+ ,\xc3\xa4");
         ck_assert_str_eq(buf_str(&b), "aZ09-._~%2F%3F%3D%26%25%2B%20%2C%C3%A4");
@@ -320,10 +320,10 @@ TEST(arena_used_is_size_for_single_block)
 TEST(rng_stays_within_bounds)
 {
         struct rng r = { 1 }, same = { 1 };
-        unsigned seen[7] = { 0 };
+        unsigned seen[7] = {};
 
         /* The first output of splitmix64 for seed 0. */
-        ck_assert_uint_eq(rng_next(&(struct rng){ 0 }), 0xe220a8397b1dcdaf);
+        ck_assert_uint_eq(rng_next(&(struct rng){}), 0xe220a8397b1dcdaf);
         for (int i = 0; i < 7000; i++) {
                 uint64_t v = rng_below(&r, 7);
 
@@ -543,7 +543,7 @@ TEST(log_lines_of_threads_do_not_mix)
 
 TEST(log_limit_counts_suppressed_lines)
 {
-        struct log_limit l = { 0 };
+        struct log_limit l = {};
         uint64_t suppressed = 99;
 
         ck_assert(log_limit_ok(&l, 1000, 500, &suppressed));

@@ -46,7 +46,7 @@ static const struct {
         struct options want;
         const char *ignored;
 } good_cases[] = {
-        { "nothing", { nullptr }, nullptr, { "metallb-system", false, 9120, 0, true }, "" },
+        { "nothing", {}, nullptr, { "metallb-system", false, 9120, 0, true }, "" },
         { "one dash", { "-port=1" }, nullptr, { "metallb-system", false, 1, 0, true }, "" },
         { "two dashes", { "--port=1" }, nullptr, { "metallb-system", false, 1, 0, true }, "" },
         { "value apart", { "--port", "2", "-namespace", "x" }, nullptr, { "x", false, 2, 0, true }, "" },
@@ -72,10 +72,10 @@ static const struct {
                 "all from '-' on" },
         { "empty argument ends", { "", "--port=2" }, nullptr, { "metallb-system", false, 9120, 0, true },
                 "all from '' on" },
-        { "environment", { nullptr }, "X_NAMESPACE=lb", { "lb", false, 9120, 0, true }, "" },
-        { "environment number", { nullptr }, "X_PORT=7472", { "metallb-system", false, 7472, 0, true }, "" },
-        { "environment bool", { nullptr }, "X_ON=0", { "metallb-system", false, 9120, 0, false }, "" },
-        { "empty environment", { nullptr }, "X_PORT=", { "metallb-system", false, 9120, 0, true }, "" },
+        { "environment", {}, "X_NAMESPACE=lb", { "lb", false, 9120, 0, true }, "" },
+        { "environment number", {}, "X_PORT=7472", { "metallb-system", false, 7472, 0, true }, "" },
+        { "environment bool", {}, "X_ON=0", { "metallb-system", false, 9120, 0, false }, "" },
+        { "empty environment", {}, "X_PORT=", { "metallb-system", false, 9120, 0, true }, "" },
         { "flag beats environment", { "--port=1" }, "X_PORT=2", { "metallb-system", false, 1, 0, true }, "" },
         { "flag hides environment", { "--port=1" }, "X_PORT=nonsense",
                 { "metallb-system", false, 1, 0, true }, "" },
@@ -99,8 +99,8 @@ TEST(accepts_valid_command_lines, .rows = ARRAY_LEN(good_cases))
 {
         const struct options *want = &good_cases[_i].want;
         struct flags_result result;
-        struct options o = { 0 };
-        struct err e = { 0 };
+        struct options o = {};
+        struct err e = {};
         int r;
 
         env_text = good_cases[_i].env;
@@ -144,15 +144,15 @@ static const struct {
         { { "--port=99999999999999999999999" }, nullptr,
                 "invalid value \"99999999999999999999999\" for flag -port: not an integer" },
         { { "--level=4" }, nullptr, "invalid value \"4\" for flag -level: must be -3 to 3" },
-        { { nullptr }, "X_PORT=tcp", "invalid value \"tcp\" for $X_PORT: not an integer" },
-        { { nullptr }, "X_ON=on", "invalid boolean value \"on\" for $X_ON" },
+        { {}, "X_PORT=tcp", "invalid value \"tcp\" for $X_PORT: not an integer" },
+        { {}, "X_ON=on", "invalid boolean value \"on\" for $X_ON" },
 };
 
 TEST(rejects_invalid_command_lines, .rows = ARRAY_LEN(bad_cases))
 {
         struct flags_result result = { .ignored = "untouched" };
-        struct options o = { 0 };
-        struct err e = { 0 };
+        struct options o = {};
+        struct err e = {};
 
         env_text = bad_cases[_i].env;
         ck_assert_int_eq(parse(&result, &o, bad_cases[_i].args, &e), -EINVAL);
@@ -164,9 +164,9 @@ TEST(recognizes_help_flags, .rows = 6)
 {
         static const char *const help_args[][8] = { { "-h" }, { "--h" }, { "-help" }, { "--help" },
                 { "--help=1", "--nope" }, { "--port=1", "-h", "--port" } };
-        struct flags_result result = { 0 };
-        struct options o = { 0 };
-        struct err e = { 0 };
+        struct flags_result result = {};
+        struct options o = {};
+        struct err e = {};
 
         ck_assert_int_eq(parse(&result, &o, help_args[_i], &e), 0);
         ck_assert(result.help);
@@ -181,7 +181,7 @@ TEST(long_list_of_ignored_flags_is_truncated)
         static const struct flag_set big = { many, ARRAY_LEN(names), nullptr };
         char args[ARRAY_LEN(names)][32], *argv[ARRAY_LEN(names) + 1] = { args[0] };
         struct flags_result result;
-        struct err e = { 0 };
+        struct err e = {};
 
         for (unsigned i = 0; i < ARRAY_LEN(names); i++) {
                 (void)snprintf(names[i], sizeof(names[i]), "obsolete-%u", i);
@@ -195,7 +195,7 @@ TEST(long_list_of_ignored_flags_is_truncated)
 
 TEST(prints_usage)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
 
         flags_usage(&out, &set, "speaker");
         ck_assert_str_eq(buf_str(&out),

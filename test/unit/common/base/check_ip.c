@@ -233,7 +233,7 @@ static const struct {
 TEST(range_parses, .rows = ARRAY_LEN(ranges))
 {
         struct ip_range r, untouched;
-        struct err e = { 0 };
+        struct err e = {};
         char first[IP_TEXT_MAX], last[IP_TEXT_MAX];
 
         memset(&r, 0x5a, sizeof(r));
@@ -256,7 +256,7 @@ TEST(range_parses, .rows = ARRAY_LEN(ranges))
 
 TEST(error_suggests_cidr_for_single_address)
 {
-        struct err e = { 0 };
+        struct err e = {};
         struct ip_range r;
 
         ck_assert_int_eq(ip_range_parse(&r, "1.2.3.4", &e), ERR_MALFORMED);
@@ -285,7 +285,7 @@ static const struct {
 
 TEST(error_describes_the_typo, .rows = ARRAY_LEN(typo_cases))
 {
-        struct err e = { 0 };
+        struct err e = {};
         struct ip_range r;
 
         ck_assert_int_eq(ip_range_parse(&r, typo_cases[_i].text, &e), ERR_MALFORMED);
@@ -295,7 +295,7 @@ TEST(error_describes_the_typo, .rows = ARRAY_LEN(typo_cases))
 TEST(long_input_is_truncated_in_message)
 {
         char text[4096];
-        struct err e = { 0 };
+        struct err e = {};
         struct ip_range r;
 
         memset(text, 'x', sizeof(text));
@@ -346,7 +346,7 @@ TEST(prefix_contains_its_addresses, .rows = ARRAY_LEN(members))
 TEST(prefix_parse_rejects_ranges)
 {
         struct ip_prefix p;
-        struct err e = { 0 };
+        struct err e = {};
 
         ck_assert_int_eq(ip_prefix_parse(&p, "1.2.3.0-1.2.3.4", &e), ERR_MALFORMED);
         ck_assert_int_eq(ip_prefix_parse(&p, "1.2.3.0/24", &e), 0);
@@ -471,7 +471,7 @@ TEST(buggy_count_matches_enumeration)
 
 TEST(hash_spreads_adjacent_addresses)
 {
-        unsigned used[64] = { 0 }, filled = 0;
+        unsigned used[64] = {}, filled = 0;
 
         for (unsigned i = 0; i < 256; i++) {
                 struct ip ip = ip_from_u128(IP_V4, (struct u128){ 0, 0xc0000200 + i });

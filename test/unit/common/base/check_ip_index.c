@@ -23,7 +23,7 @@ static void count(void *counts, const void *owner)
 
 TEST(finds_each_overlap_once, .rows = RANGES_MAX)
 {
-        CLEANUP(ip_index_fini) struct ip_index index = { .n = 0 };
+        CLEANUP(ip_index_fini) struct ip_index index = {};
         const size_t n = (size_t)_i;
 
         for (size_t i = 0; i < n; i++) {
@@ -33,7 +33,7 @@ TEST(finds_each_overlap_once, .rows = RANGES_MAX)
         ip_index_seal(&index);
         for (size_t seed = 0; seed < 200; seed++) {
                 const struct ip_range wanted = make_range(seed);
-                unsigned counts[RANGES_MAX] = { 0 };
+                unsigned counts[RANGES_MAX] = {};
 
                 ip_index_each_overlap(&index, &wanted, count, counts);
                 for (size_t i = 0; i < n; i++)

@@ -7,12 +7,12 @@
 #include "common/base/json_prune.h"
 #include "test/lib/unit.h"
 
-static const struct json_mask inner[] = { { .key = "x" }, { .key = "p.*" }, { .key = nullptr } };
+static const struct json_mask inner[] = { { .key = "x" }, { .key = "p.*" }, {} };
 static const struct json_mask members[] = {
         { .key = "a", .max_text = 4 },
         { .key = "list", .members = inner, .max_items = 2 },
         { .key = "map", .members = inner, .max_members = 2 },
-        { .key = nullptr },
+        {},
 };
 static const struct json_mask root = { .members = members };
 
@@ -52,7 +52,7 @@ TEST(keeps_only_the_mask_however_the_input_is_split, .rows = ARRAY_LEN(cases))
         CLEANUP(freep) char *in = with_quotes(cases[_i].in), *want = with_quotes(cases[_i].out);
 
         for (size_t split = 0; split <= strlen(in); split++) {
-                CLEANUP(buf_fini) struct buf out = BUF_INIT;
+                CLEANUP(buf_fini) struct buf out = {};
                 struct json_pruner p = { .root = &root, .out = &out };
 
                 json_prune(&p, in, split);
@@ -63,7 +63,7 @@ TEST(keeps_only_the_mask_however_the_input_is_split, .rows = ARRAY_LEN(cases))
 
 TEST(drops_a_member_with_too_long_a_name)
 {
-        CLEANUP(buf_fini) struct buf in = BUF_INIT, out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf in = {}, out = {};
         struct json_pruner p = { .root = &root, .out = &out };
 
         buf_addf(&in, "{\"map\":{\"p.%0*d\":1,\"x\":2}}", JSON_PRUNE_KEY_MAX, 0);

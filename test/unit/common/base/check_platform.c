@@ -34,7 +34,7 @@ TEST(libuv_struct_sizes_match)
 
 TEST(http_dates_after_2038)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
 
         http_response_head(&out, 200, nullptr, 0, true, YEAR_2100);
         ck_assert(buf_ok(&out));
@@ -44,10 +44,10 @@ TEST(http_dates_after_2038)
 TEST(certificates_after_2038)
 {
         const struct cert_params terms = { .dns = "a.b.svc", .now_s = YEAR_2100, .lifetime_s = 1000000 };
-        CLEANUP(cert_set_fini) struct cert_set s = CERT_SET_INIT;
+        CLEANUP(cert_set_fini) struct cert_set s = {};
         struct cert_result v;
 
-        ck_assert_int_eq(cert_generate(&s, &(struct cert_set)CERT_SET_INIT, CERT_RENEW_ALL, &terms, 1), 0);
+        ck_assert_int_eq(cert_generate(&s, &(struct cert_set){}, CERT_RENEW_ALL, &terms, 1), 0);
         cert_validate(&v, &s, &terms);
         ck_assert_int_eq(v.renewal, CERT_RENEW_NONE);
         ck_assert_int_eq(v.not_after_s, YEAR_2100 + 1000000);

@@ -93,7 +93,7 @@ static const struct {
 TEST(random_operations_match_reference, .rows = ARRAY_LEN(workloads))
 {
         struct rng rng = { 42 + (uint64_t)_i };
-        struct tree t = TREE_INIT;
+        struct tree t = {};
         struct elem *all = calloc(N_KEYS, sizeof(*all));
         struct tree_node *n;
 
@@ -130,7 +130,7 @@ TEST(random_operations_match_reference, .rows = ARRAY_LEN(workloads))
 TEST(sorted_insertion_stays_balanced, .rows = 2)
 {
         enum { N = 4096 };
-        struct tree t = TREE_INIT;
+        struct tree t = {};
         struct elem *all = calloc(N, sizeof(*all));
         int want = 0;
 
@@ -148,7 +148,7 @@ TEST(sorted_insertion_stays_balanced, .rows = 2)
 
 TEST(empty_tree_returns_null)
 {
-        struct tree t = TREE_INIT;
+        struct tree t = {};
         int k = 1;
 
         ck_assert_ptr_null(tree_first(&t));

@@ -78,7 +78,7 @@ TEST(parses_or_rejects_document, .rows = ARRAY_LEN(documents), .timeout_s = 30)
         CLEANUP(json_deletep) cJSON *tree = nullptr;
         size_t len = strlen(documents[_i].yaml);
         char *exact = malloc(len > 0 ? len : 1), *text;
-        struct err e = { 0 };
+        struct err e = {};
         int r;
 
         ck_assert_ptr_nonnull(exact);
@@ -215,9 +215,9 @@ TEST(parses_multiple_documents, .timeout_s = 30)
 /* Parses @n nested lists between @prefix and @suffix. */
 static int parse_nested(unsigned n, const char *prefix, const char *suffix)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         CLEANUP(json_deletep) cJSON *tree = nullptr;
-        struct err e = { 0 };
+        struct err e = {};
         int r;
 
         buf_adds(&b, prefix);
@@ -247,9 +247,9 @@ TEST(depth_is_bounded)
 
 TEST(expansion_is_bounded)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         cJSON *tree = nullptr;
-        struct err e = { 0 };
+        struct err e = {};
 
         buf_adds(&b, "a0: &a0 lol\n");
         for (int i = 1; i < 12; i++)
@@ -271,9 +271,9 @@ TEST(expansion_is_bounded)
 /* The limit on aliases depends on the actual size of the input, not on the size that the caller allows. */
 TEST(expansion_of_a_small_file_is_bounded)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         CLEANUP(json_deletep) cJSON *tree = nullptr;
-        struct err e = { 0 };
+        struct err e = {};
 
         buf_adds(&b, "a0: &a0 lol\n");
         for (int i = 1; i <= 16; i++) /* Expands to 2^18 nodes, which take about 25 MiB. */
@@ -293,7 +293,7 @@ TEST(size_is_bounded)
         size_t len = YAML_BYTES_MAX + 1;
         char *text = malloc(len);
         cJSON *tree = nullptr;
-        struct err e = { 0 };
+        struct err e = {};
 
         ck_assert_ptr_nonnull(text);
         memset(text, 'x', len);
@@ -306,7 +306,7 @@ TEST(size_is_bounded)
 
 TEST(anchors_are_bounded)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         cJSON *tree = nullptr;
 
         for (int i = 0; i < 256; i++)
@@ -322,7 +322,7 @@ TEST(anchors_are_bounded)
 /* The check for duplicate keys must not take quadratic time. */
 TEST(many_keys_are_fast)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         CLEANUP(json_deletep) cJSON *tree = nullptr;
 
         for (int i = 0; i < 60000; i++)

@@ -167,7 +167,7 @@ static const char *decide(const char *ip, unsigned flags)
                 .any_endpoint = !(flags & NONE_ANYWHERE),
                 .local_endpoint = !(flags & NONE_HERE) };
         struct inventory_node a = *f.in.inventory->nodes[0];
-        CLEANUP(bgpconf_node_fini) struct bgpconf_node node = { 0 };
+        CLEANUP(bgpconf_node_fini) struct bgpconf_node node = {};
         struct bgpconf_route routes[OBJECTS_MAX];
         enum bgpconf_reason reason;
         char text[IP_TEXT_MAX];
@@ -781,7 +781,7 @@ TEST(echo_with_ipv6_gets_a_warning, .rows = 5)
 
 TEST(node_keeps_its_oldest_peers)
 {
-        CLEANUP(bgpconf_node_fini) struct bgpconf_node node = { 0 };
+        CLEANUP(bgpconf_node_fini) struct bgpconf_node node = {};
         char name[16];
 
         put(BGPCONF_PEERS, "elsewhere", PEER "," SELECT("node", "b"));

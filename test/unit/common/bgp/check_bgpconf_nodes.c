@@ -226,7 +226,7 @@ static struct bgpconf_claim claim_of(const struct service *service)
 
 TEST(tainted_node_announces_as_a_last_resort, .rows = ARRAY_LEN(taints))
 {
-        const struct service service = { .local_policy = false };
+        const struct service service = {};
         struct bgpconf_claim claim = claim_of(&service);
         struct bgpconf_route route;
         size_t n;
@@ -255,7 +255,7 @@ static const struct {
 
 TEST(taint_counts_if_any_advertisement_of_the_service_avoids_it, .rows = ARRAY_LEN(pairs))
 {
-        const struct service service = { .local_policy = false };
+        const struct service service = {};
         const struct bgpconf_claim claim = claim_of(&service);
         struct bgpconf_route routes[2];
         size_t n;

@@ -102,7 +102,7 @@ static void expect(const char *ip, const char *want)
         struct bgpconf_claim claim = { .service = &service, .ip = literal_ip(ip), .any_endpoint = true };
         const size_t pool = inventory_pool_of(f.inventory, f.conf->advertised, &claim.ip);
         struct bgpconf_route routes[2 * OBJECTS_MAX];
-        CLEANUP(buf_fini) struct buf got = BUF_INIT;
+        CLEANUP(buf_fini) struct buf got = {};
         const struct bgpconf_entry *missed;
         enum bgpconf_reason reason;
         size_t n;

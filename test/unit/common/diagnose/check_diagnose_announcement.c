@@ -7,7 +7,7 @@ TEST(layer2_keeps_its_first_four_nodes)
 {
         static const char *const names[] = { "a", "b", "c", "d", "e" };
         CLEANUP(arena_freep) struct arena *a = arena_new(64);
-        struct announcement_nodes nodes = { 0 };
+        struct announcement_nodes nodes = {};
 
         ck_assert_ptr_null(announcement_first_node(&nodes));
         for (size_t i = 0; i < ARRAY_LEN(names); i++)

@@ -316,7 +316,7 @@ static const struct {
 TEST(estimates_speaker_liveness, .rows = ARRAY_LEN(liveness_cases))
 {
         static const char *const nodes[] = { "n1", "n2", "n3" };
-        CLEANUP(buf_fini) struct buf alive = BUF_INIT;
+        CLEANUP(buf_fini) struct buf alive = {};
         struct announced_speakers speakers;
         struct fixture s;
 

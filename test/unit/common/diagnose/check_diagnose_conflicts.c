@@ -35,7 +35,7 @@ static const struct {
 
 static struct object *make_state(size_t node, const char *report)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         for (const char *c = report; c && *c; c++)
                 if (*c == '`')

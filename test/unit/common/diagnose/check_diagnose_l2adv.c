@@ -209,15 +209,15 @@ static const struct {
         bool ns_selectors, service_selectors;
         const char *reason, *message;
 } unmatched_cases[] = {
-        { { true, "Valid", "" }, { nullptr }, false, false, "Valid", "" },
+        { { true, "Valid", "" }, {}, false, false, "Valid", "" },
         { { true, "Valid", "" }, { "a", "b" }, false, false, "Waiting",
                 "these namespaces do not exist yet: \"a\", \"b\"" },
         { { true, "Valid", "" }, { "a" }, true, true, "Waiting",
                 "these namespaces do not exist yet: \"a\"; no namespace matches its namespaceSelectors yet; no Service of "
                 "type LoadBalancer matches its serviceSelectors yet" },
-        { { true, "Effective", "announces it" }, { nullptr }, false, true, "Waiting",
+        { { true, "Effective", "announces it" }, {}, false, true, "Waiting",
                 "announces it; no Service of type LoadBalancer matches its serviceSelectors yet" },
-        { { false, "NoPools", "no IPAddressPool is selected" }, { nullptr }, true, false, "NoPools",
+        { { false, "NoPools", "no IPAddressPool is selected" }, {}, true, false, "NoPools",
                 "no IPAddressPool is selected; no namespace matches its namespaceSelectors yet" },
 };
 
@@ -242,7 +242,7 @@ static const struct {
         const char *name, *specs[4];
         const char *message; /* Expected message for pool "a". */
 } pool_cases[] = {
-        { "nothing there", { nullptr },
+        { "nothing there", {},
                 "no valid L2Advertisement selects this pool, so its IPs are not announced. Create or correct an L2Advertisement in the pool's namespace" },
         { "others only", { "'ipAddressPools':['b']" },
                 "no valid L2Advertisement selects this pool, so its IPs are not announced. Create or correct an L2Advertisement in the pool's namespace, or set autoAssign: false if Services should use another pool" },
@@ -274,7 +274,7 @@ TEST(reports_whether_pool_is_advertised, .rows = ARRAY_LEN(pool_cases))
 
 TEST(long_name_lists_are_truncated)
 {
-        CLEANUP(buf_fini) struct buf spec = BUF_INIT;
+        CLEANUP(buf_fini) struct buf spec = {};
         struct diagnose_l2adv_result v;
         struct fixture s;
 

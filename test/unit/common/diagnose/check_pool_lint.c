@@ -34,7 +34,7 @@ static const struct {
         { "10.1.0.0/28", "", { NODE(LAN ",\"10.4.0.0/24\",\"10.3.0.0/24\",\"10.2.0.0/24\"") },
                 "(10.2.0.0/24, 10.3.0.0/24, 10.4.0.0/24 and 1 more)" },
         /* The subnets are unknown. */
-        { "10.1.0.0/28", "", { nullptr }, nullptr },
+        { "10.1.0.0/28", "", {}, nullptr },
         { "10.1.0.0/28", "", { "{\"v\":2}" }, nullptr },
         { "10.1.0.0/28", "", { NODE(LAN), NO_REPORT }, nullptr },
         { "10.1.0.0/28", "", { "{\"v\":2,\"cut\":true," LINKS(LAN) "}" }, nullptr },
@@ -46,7 +46,7 @@ TEST(warns_about_ranges_outside_the_subnets, .rows = ARRAY_LEN(subnet_rows))
         struct object *o = object_from(pool_decode,
                 "{'metadata':{'name':'p','annotations':{'metallb.io/routed':'%s'}},'spec':{'addresses':['%s']}}",
                 subnet_rows[_i].routed, subnet_rows[_i].entry);
-        CLEANUP(pool_lint_subnets_fini) struct pool_lint_subnets subnets = { .v = nullptr };
+        CLEANUP(pool_lint_subnets_fini) struct pool_lint_subnets subnets = {};
         CLEANUP(arena_freep) struct arena *a = arena_new(1024);
         const char *const *reports = subnet_rows[_i].reports, *want = subnet_rows[_i].want;
         char text[POOL_LINT_TEXT_MAX] = "";
@@ -60,7 +60,7 @@ TEST(warns_about_ranges_outside_the_subnets, .rows = ARRAY_LEN(subnet_rows))
 
 TEST(too_many_subnets_are_unknown)
 {
-        CLEANUP(pool_lint_subnets_fini) struct pool_lint_subnets subnets = { .v = nullptr };
+        CLEANUP(pool_lint_subnets_fini) struct pool_lint_subnets subnets = {};
         struct ip_prefix prefix = { .len = 24 };
         struct nodereport_link link = { .subnets = &prefix, .n_subnets = 1 };
         const struct nodereport r = { .links = &link, .n_links = 1 };

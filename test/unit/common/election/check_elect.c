@@ -56,7 +56,7 @@ static const struct elect_claim simple_claim = {
 TEST(ranks_match_known_vectors, .rows = ARRAY_LEN(vectors))
 {
         CLEANUP(elect_freep) struct elect *e = nullptr;
-        struct elect_node nodes[MAX_NODES] = { 0 };
+        struct elect_node nodes[MAX_NODES] = {};
         struct elect_node_result node_results[MAX_NODES];
         struct elect_result res;
         struct elect_input in = {
@@ -439,7 +439,7 @@ TEST(each_node_has_its_own_advertisement)
 {
         enum { N = 140 };
         CLEANUP(elect_freep) struct elect *e = elect_new();
-        uint64_t selected[N][ELECT_BITMAP_WORDS(N)] = { 0 };
+        uint64_t selected[N][ELECT_BITMAP_WORDS(N)] = {};
         int64_t scores[N];
         struct elect_node nodes[N];
         struct elect_l2adv own[N];

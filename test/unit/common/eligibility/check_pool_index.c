@@ -17,13 +17,13 @@ static const struct object *const pools[] = { &d, &b, &f, &old_b };
 static const struct {
         const char *names[3], *selectors, *positions;
 } cases[] = {
-        { { nullptr }, "[]", "0123" },
+        { {}, "[]", "0123" },
         { { "d" }, "[]", "0" },
         { { "b" }, "[]", "13" },
         { { "f", "d" }, "[]", "02" },
         { { "f", "b", "f" }, "[]", "123" },
         { { "a", "c", "g" }, "[]", "" },
-        { { nullptr }, LABELED, "23" },
+        { {}, LABELED, "23" },
         { { "d", "f" }, LABELED, "023" },
 };
 
@@ -31,8 +31,8 @@ TEST(selects_in_the_order_of_the_pools, .rows = ARRAY_LEN(cases))
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
         CLEANUP(json_deletep) cJSON *json = cJSON_Parse(cases[_i].selectors);
-        CLEANUP(buf_fini) struct buf found = BUF_INIT;
-        CLEANUP(pool_selection_fini) struct pool_selection s = { .n = 0 };
+        CLEANUP(buf_fini) struct buf found = {};
+        CLEANUP(pool_selection_fini) struct pool_selection s = {};
         const struct pool_index index = pool_index_new(a, pools, ARRAY_LEN(pools));
         const char *names[3];
         struct str_list list = { .v = names };

@@ -205,7 +205,7 @@ TEST(reads_chunks, .rows = ARRAY_LEN(chunk_cases))
 {
         for (size_t step = 1; step < 40; step++) { /* The result must not depend on how the input is split. */
                 CLEANUP(buf_fini) struct buf body = { .max = 32 };
-                struct http_chunks c = { 0 };
+                struct http_chunks c = {};
                 size_t len = strlen(chunk_cases[_i].bytes), at = 0;
                 int r = 0;
 
@@ -226,14 +226,14 @@ TEST(reads_chunks, .rows = ARRAY_LEN(chunk_cases))
 TEST(limits_chunk_line_length)
 {
         CLEANUP(buf_fini) struct buf body = { .max = 32 };
-        struct http_chunks c = { 0 };
+        struct http_chunks c = {};
         char line[400];
 
         memset(line, 'x', sizeof(line));
         line[0] = '1';
         line[1] = ';';
         ck_assert_int_eq(http_chunks_read(&c, &body, line, sizeof(line)), ERR_MALFORMED);
-        c = (struct http_chunks){ 0 };
+        c = (struct http_chunks){};
         ck_assert_int_eq(http_chunks_read(&c, &body, "0\r\n", 3), 3);
         ck_assert_int_eq(http_chunks_read(&c, &body, line, sizeof(line)), ERR_MALFORMED);
 }
@@ -258,7 +258,7 @@ static const struct {
 
 TEST(writes_response_heads, .rows = ARRAY_LEN(head_cases))
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
 
         http_response_head(&out, head_cases[_i].status, head_cases[_i].type, head_cases[_i].len,
                 head_cases[_i].keep, head_cases[_i].date);

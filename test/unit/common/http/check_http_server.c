@@ -84,11 +84,11 @@ TEST(accepts_one_byte_at_a_time, .rows = ARRAY_LEN(exchanges))
 
 TEST(handles_pipelined_requests)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
         struct tcp_client c;
         struct http_handler h;
 
-        http_handler_start(&h, (struct http_server_conf){ 0 });
+        http_handler_start(&h, (struct http_server_conf){});
         tcp_client_open(&c, &h.loop, http_server_port(h.s));
         for (int i = 0; i < 500; i++) /* The requests together exceed one input buffer. */
                 buf_addf(&text, "POST /%d HTTP/1.1\r\nHost: x\r\nContent-Length: 3\r\n\r\n%03d", i, i);
@@ -109,7 +109,7 @@ TEST(sends_100_continue)
         struct tcp_client c;
         struct http_handler h;
 
-        http_handler_start(&h, (struct http_server_conf){ 0 });
+        http_handler_start(&h, (struct http_server_conf){});
         tcp_client_open(&c, &h.loop, http_server_port(h.s));
         tcp_client_send_text(
                 &c, "POST /v HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\nExpect: 100-continue\r\n\r\n");
@@ -128,11 +128,11 @@ static const struct {
 TEST(limits_head_size, .rows = ARRAY_LEN(head_sizes))
 {
         static const char first[] = "GET /a HTTP/1.1\r\nHost: x\r\nX: ";
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
         struct tcp_client c;
         struct http_handler h;
 
-        http_handler_start(&h, (struct http_server_conf){ 0 });
+        http_handler_start(&h, (struct http_server_conf){});
         tcp_client_open(&c, &h.loop, http_server_port(h.s));
         buf_adds(&text, first);
         while (text.len < head_sizes[_i].len - 4)
@@ -148,7 +148,7 @@ TEST(sends_large_responses)
         struct tcp_client c;
         struct http_handler h;
 
-        http_handler_start(&h, (struct http_server_conf){ 0 });
+        http_handler_start(&h, (struct http_server_conf){});
         tcp_client_open(&c, &h.loop, http_server_port(h.s));
         http_handler_read_big(&h, &c, GET("/big"), 50);
         http_handler_read_big(&h, &c, GET("/taken"), 50);
@@ -166,7 +166,7 @@ TEST(supports_deferred_replies)
         struct tcp_client c;
         struct http_handler h;
 
-        http_handler_start(&h, (struct http_server_conf){ 0 });
+        http_handler_start(&h, (struct http_server_conf){});
         tcp_client_open(&c, &h.loop, http_server_port(h.s));
         tcp_client_send_text(&c, GET("/later") GET("/next"));
         tcp_client_run_until(&h.loop, http_handler_one_pending, &h);
@@ -188,7 +188,7 @@ TEST(aborts_request_when_client_disconnects, .rows = 2)
         struct tcp_client c;
         struct http_handler h;
 
-        http_handler_start(&h, (struct http_server_conf){ 0 });
+        http_handler_start(&h, (struct http_server_conf){});
         tcp_client_open(&c, &h.loop, http_server_port(h.s));
         tcp_client_send_text(&c, GET("/never"));
         tcp_client_run_until(&h.loop, http_handler_one_pending, &h);
@@ -399,7 +399,7 @@ TEST(survives_without_file_descriptors)
         uv_prepare_t counter;
         struct http_handler h;
 
-        http_handler_start(&h, (struct http_server_conf){ 0 });
+        http_handler_start(&h, (struct http_server_conf){});
         (void)uv_prepare_init(&h.loop, &counter);
         for (size_t i = 0; i < ARRAY_LEN(c); i++)
                 tcp_client_open(&c[i], &h.loop, http_server_port(h.s));
@@ -446,8 +446,8 @@ TEST(listens_on_addresses, .rows = ARRAY_LEN(addresses))
         struct http_server_conf conf = { .address = addresses[_i].address,
                 .on_request = http_handler_on_request };
         struct http_server *s = nullptr;
-        struct err e = { 0 };
-        struct http_handler h = { 0 };
+        struct err e = {};
+        struct http_handler h = {};
 
         ck_assert_int_eq(uv_loop_init(&h.loop), 0);
         ck_assert_int_eq(http_server_new(&s, &h.loop, &conf, &e), addresses[_i].want);
@@ -462,12 +462,12 @@ TEST(listens_on_addresses, .rows = ARRAY_LEN(addresses))
 TEST(reports_port_in_use)
 {
         struct http_server_conf conf = { .address = "127.0.0.1", .on_request = http_handler_on_request };
-        struct err e = { 0 };
+        struct err e = {};
         struct http_server *s = nullptr;
         struct http_handler h;
         char want[80];
 
-        http_handler_start(&h, (struct http_server_conf){ 0 });
+        http_handler_start(&h, (struct http_server_conf){});
         conf.port = http_server_port(h.s);
         ck_assert_int_eq(http_server_new(&s, &h.loop, &conf, &e), -EADDRINUSE);
         (void)snprintf(want, sizeof(want), "listen on 127.0.0.1 port %u: Address already in use", conf.port);

@@ -24,7 +24,7 @@ TEST(serves_tls)
         struct tcp_client c;
         struct http_handler h;
 
-        http_handler_start_tls(&h, (struct http_server_conf){ 0 }, (struct http_server_tls){ 0 });
+        http_handler_start_tls(&h, (struct http_server_conf){}, (struct http_server_tls){});
         tcp_client_open(&c, &h.loop, http_server_port(h.s));
         ck_assert(tcp_client_handshake(&c, nullptr));
         tcp_client_expect(&c, GET("/a"), 200, "GET /a? [-] ");
@@ -44,16 +44,16 @@ static const struct {
         struct tcp_client_tls client;
         bool works;
 } handshakes[] = {
-        { "1.3 only, 1.3", { .min_version = TLS1_3_VERSION }, { 0 }, true },
+        { "1.3 only, 1.3", { .min_version = TLS1_3_VERSION }, {}, true },
         { "1.3 only, 1.2", { .min_version = TLS1_3_VERSION }, { .max_version = TLS1_2_VERSION }, false },
         { "1.2, 1.2", { .min_version = TLS1_2_VERSION }, { .max_version = TLS1_2_VERSION }, true },
         { "suite", { .min_version = TLS1_2_VERSION, .ciphers = "ECDHE-ECDSA-AES128-GCM-SHA256" },
                 { .max_version = TLS1_2_VERSION, .ciphers = "ECDHE-ECDSA-AES128-GCM-SHA256" }, true },
         { "other suite", { .min_version = TLS1_2_VERSION, .ciphers = "ECDHE-ECDSA-AES256-GCM-SHA384" },
                 { .max_version = TLS1_2_VERSION, .ciphers = "ECDHE-ECDSA-AES128-GCM-SHA256" }, false },
-        { "group", { .groups = "P-384" }, { 0 }, true },
-        { "alpn http/1.1", { 0 }, { .alpn = "http/1.1" }, true },
-        { "alpn h2", { 0 }, { .alpn = "h2" }, false },
+        { "group", { .groups = "P-384" }, {}, true },
+        { "alpn http/1.1", {}, { .alpn = "http/1.1" }, true },
+        { "alpn h2", {}, { .alpn = "h2" }, false },
 };
 
 TEST(negotiates_tls_settings, .rows = ARRAY_LEN(handshakes))
@@ -61,7 +61,7 @@ TEST(negotiates_tls_settings, .rows = ARRAY_LEN(handshakes))
         struct tcp_client c;
         struct http_handler h;
 
-        http_handler_start_tls(&h, (struct http_server_conf){ 0 }, handshakes[_i].server);
+        http_handler_start_tls(&h, (struct http_server_conf){}, handshakes[_i].server);
         tcp_client_open(&c, &h.loop, http_server_port(h.s));
         ck_assert_msg(tcp_client_handshake(&c, &handshakes[_i].client) == handshakes[_i].works, "%s",
                 handshakes[_i].name);
@@ -93,7 +93,7 @@ TEST(rejects_invalid_tls_settings, .rows = ARRAY_LEN(bad_settings))
         struct http_server_conf conf = {
                 .address = "127.0.0.1", .tls = &tls, .on_request = http_handler_on_request
         };
-        struct err e = { 0 };
+        struct err e = {};
         struct http_server *s;
         uv_loop_t loop;
 
@@ -113,7 +113,7 @@ TEST(drops_plain_http_on_tls_port)
         struct http_handler h;
 
         http_handler_start_tls(
-                &h, (struct http_server_conf){ .request_timeout_ms = 1000 }, (struct http_server_tls){ 0 });
+                &h, (struct http_server_conf){ .request_timeout_ms = 1000 }, (struct http_server_tls){});
         tcp_client_open(&c, &h.loop, http_server_port(h.s));
         tcp_client_send_text(&c, GET("/a"));
         tcp_client_wait_closed(&c);
@@ -213,7 +213,7 @@ struct expected_cert_error {
 
 static bool cert_error_matches(void *ctx)
 {
-        CLEANUP(buf_fini) struct buf reason = BUF_INIT;
+        CLEANUP(buf_fini) struct buf reason = {};
         const struct expected_cert_error *w = ctx;
 
         ck_assert_int_eq(http_server_cert_state(w->s, &reason), HTTP_SERVER_CERT_NONE);
@@ -255,10 +255,10 @@ TEST(set_tls_replaces_certificate)
 {
         struct http_handler_keypair second = http_handler_keypair_new();
         struct http_server_tls tls = { .cert_pem = second.cert, .key_pem = "nonsense" };
-        struct err e = { 0 };
+        struct err e = {};
         struct http_handler h;
 
-        http_handler_start_tls(&h, (struct http_server_conf){ 0 }, (struct http_server_tls){ 0 });
+        http_handler_start_tls(&h, (struct http_server_conf){}, (struct http_server_tls){});
         ck_assert_int_eq(http_server_set_tls(h.s, &tls, &e), ERR_MALFORMED);
         ck_assert(!presents_certificate(&h, second.cert));
         tls.key_pem = second.key;
@@ -280,9 +280,9 @@ static void close_at_step(unsigned step, bool tls)
         struct http_handler h;
 
         if (tls)
-                http_handler_start_tls(&h, (struct http_server_conf){ 0 }, (struct http_server_tls){ 0 });
+                http_handler_start_tls(&h, (struct http_server_conf){}, (struct http_server_tls){});
         else
-                http_handler_start(&h, (struct http_server_conf){ 0 });
+                http_handler_start(&h, (struct http_server_conf){});
         for (size_t i = 0; i < ARRAY_LEN(c); i++) {
                 tcp_client_open(&c[i], &h.loop, http_server_port(h.s));
                 if (tls && step > 8)
@@ -308,7 +308,7 @@ TEST(closes_inside_a_request, .rows = 4)
         struct tcp_client c;
         struct http_handler h;
 
-        http_handler_start(&h, (struct http_server_conf){ 0 });
+        http_handler_start(&h, (struct http_server_conf){});
         h.close_in_request = true;
         tcp_client_open(&c, &h.loop, http_server_port(h.s));
         tcp_client_send_text(&c, paths[_i]);
@@ -328,7 +328,7 @@ TEST(reply_after_close_is_safe)
         struct tcp_client c;
         struct http_handler h;
 
-        http_handler_start(&h, (struct http_server_conf){ 0 });
+        http_handler_start(&h, (struct http_server_conf){});
         tcp_client_open(&c, &h.loop, http_server_port(h.s));
         tcp_client_send_text(&c, GET("/later"));
         tcp_client_run_until(&h.loop, http_handler_one_pending, &h);
@@ -428,10 +428,10 @@ TEST(interoperates_with_curl, .rows = 2)
         struct http_handler h;
 
         if (run.tls)
-                http_handler_start_tls(&h, (struct http_server_conf){ 0 },
+                http_handler_start_tls(&h, (struct http_server_conf){},
                         (struct http_server_tls){ .min_version = TLS1_3_VERSION });
         else
-                http_handler_start(&h, (struct http_server_conf){ 0 });
+                http_handler_start(&h, (struct http_server_conf){});
         run.port = http_server_port(h.s);
         ck_assert_int_eq(curl_global_init(CURL_GLOBAL_DEFAULT), 0);
         ck_assert_int_eq(uv_async_init(&h.loop, &run.wake, on_wake), 0);

@@ -128,7 +128,7 @@ static void prepare(struct fixture *fx)
 static void start(struct fixture *fx, bool plain)
 {
         struct telemetry_conf conf;
-        struct err e = { 0 };
+        struct err e = {};
 
         prepare(fx);
         conf = default_conf(fx);
@@ -233,7 +233,7 @@ TEST(dropped_series_are_counted)
                 reg, METRIC_GAUGE, "full", "", (const char *const[]){ "n", nullptr }, nullptr, 0);
         struct telemetry *t;
         uv_loop_t loop;
-        struct err e = { 0 };
+        struct err e = {};
         char n[16];
 
         ck_assert_int_eq(uv_loop_init(&loop), 0);
@@ -647,7 +647,7 @@ TEST(error_names_the_failed_listener, .timeout_s = 120)
 {
         struct telemetry_conf conf;
         struct telemetry *second;
-        struct err e = { 0 };
+        struct err e = {};
         struct fixture fx;
         char want[100];
 

@@ -58,7 +58,7 @@ static const struct {
 
 TEST(translates_go_names_to_openssl, .rows = ARRAY_LEN(good_cases))
 {
-        struct err e = { 0 };
+        struct err e = {};
         struct tlsopt o;
         SSL_CTX *ctx;
 
@@ -113,7 +113,7 @@ static const struct {
 TEST(rejects_invalid_flags, .rows = ARRAY_LEN(bad_cases))
 {
         struct tlsopt o = { .min_version = 42 };
-        struct err e = { 0 };
+        struct err e = {};
 
         ck_assert_int_eq(tlsopt_parse(&o, bad_cases[_i].min, bad_cases[_i].ciphers, bad_cases[_i].curves, &e),
                 -EINVAL);
@@ -124,7 +124,7 @@ TEST(rejects_invalid_flags, .rows = ARRAY_LEN(bad_cases))
 /* MetalLB's help gives this hybrid group as its example. */
 TEST(group_is_available_if_openssl_has_it)
 {
-        struct tlsopt o = { 0 };
+        struct tlsopt o = {};
 
         ck_assert_int_eq(tlsopt_parse(&o, "", "", "4588,29", nullptr), 0);
         ck_assert_str_eq(o.groups, OpenSSL_version_num() >= 0x30500000 ? "X25519MLKEM768:x25519" : "x25519");

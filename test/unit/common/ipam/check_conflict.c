@@ -285,7 +285,7 @@ static const struct {
 
 TEST(script_gives_the_expected_ips, .rows = ARRAY_LEN(rows))
 {
-        CLEANUP(buf_fini) struct buf got = BUF_INIT;
+        CLEANUP(buf_fini) struct buf got = {};
 
         run_script(rows[_i].script);
         describe(&got);
@@ -314,7 +314,7 @@ TEST(replacement_is_a_former_ip_only_if_no_other_is_free, .rows = 2)
 /* The controller gives up a replacement whose write has timed out, but the API server stores it afterwards. */
 TEST(late_write_of_a_replacement_stays)
 {
-        CLEANUP(buf_fini) struct buf got = BUF_INIT;
+        CLEANUP(buf_fini) struct buf got = {};
         struct ipam_fixture_svc *s, before;
 
         run_script(PLAN "; host 10.0.0.1 1");
@@ -366,7 +366,7 @@ static const struct {
 
 TEST(parses_stored_messages, .rows = ARRAY_LEN(messages))
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         struct conflict_history h;
 
         conflict_history_parse(&h, messages[_i].message);

@@ -14,7 +14,7 @@
 
 static void fill_request(struct request *q, char key[static 32], size_t i)
 {
-        static const struct kv_list none = { 0 };
+        static const struct kv_list none = {};
 
         (void)snprintf(key, 32, "ns/svc-%05zu", i);
         *q = (struct request){ .key = key,
@@ -49,7 +49,7 @@ static void add_changed(void *names, const struct ipam_pool_info *info)
 TEST(only_a_changed_pool_is_read_again)
 {
         CLEANUP(freep) struct ipam_fixture *w = calloc(1, sizeof(*w));
-        CLEANUP(buf_fini) struct buf names = BUF_INIT;
+        CLEANUP(buf_fini) struct buf names = {};
         uint64_t version;
 
         ipam_fixture_init(w, 0);
@@ -349,7 +349,7 @@ TEST(release_checks_few_of_many_distinct_queues)
 TEST(pool_with_many_ranges_updates_quickly)
 {
         enum { N = 20000 };
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         struct ipam_fixture *w = calloc(1, sizeof(*w));
         double start;
 
@@ -381,7 +381,7 @@ static void add_name(void *names, const char *name)
 
 TEST(pool_bitmap_supports_more_than_64_pools)
 {
-        CLEANUP(buf_fini) struct buf awaited = BUF_INIT;
+        CLEANUP(buf_fini) struct buf awaited = {};
         struct ipam_fixture *w = calloc(1, sizeof(*w));
         char line[64];
 
@@ -421,7 +421,7 @@ TEST(long_rejection_message_is_truncated)
         ck_assert_uint_lt(strlen(text), IPAM_MESSAGE_MAX);
         ck_assert_uint_gt(strlen(text), IPAM_MESSAGE_MAX / 2);
         ck_assert_ptr_nonnull(strstr(text, "address; and 26 more"));
-        rejections = (struct ipam_rejection_list){ .n = 0 };
+        rejections = (struct ipam_rejection_list){};
         ck_assert_str_eq(ipam_format_rejections(&rejections, text), "");
         ck_assert_str_eq(ipam_rejection_label(&rejections), "other");
 }

@@ -105,7 +105,7 @@ static void add_range(struct buf *b, const struct model_range *r)
 
 static void send_pool(struct run *r, int i)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         const struct model_pool *p = &r->m.pools[i];
 
         for (int j = 0; j < p->n; j++) {
@@ -136,7 +136,7 @@ static void send_svc(struct run *r, int i)
 {
         static const char *const families[] = { "4", "6", "46", "64", "none", "0" };
         static const char *const policies[] = { "", " prefer", " require" };
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         const struct model_svc *s = &r->m.svcs[i];
         char key[16], ip[2][32];
 
@@ -570,7 +570,7 @@ static void op_delete_pool(struct run *r)
 
         if (!r->m.pools[i].exists)
                 return;
-        r->m.pools[i] = (struct model_pool){ .age = 0 };
+        r->m.pools[i] = (struct model_pool){};
         model_validate_pools(&r->m);
         r->pools_changed = true;
         run_command(r, "nopool p%d", i);
@@ -791,7 +791,7 @@ static void op_restore(struct run *r)
 {
         const int first = below(r, MODEL_SVCS), n_before_pools = below(r, 3) * (MODEL_SVCS - 1) / 2;
         const bool with_status = chance(r, 50);
-        struct backup v[MODEL_SVCS] = { 0 };
+        struct backup v[MODEL_SVCS] = {};
 
         run_command(r, "-- restore");
         save_and_delete_services(r, v);
@@ -1100,7 +1100,7 @@ static void check_counters(struct run *r)
 
         for (int i = 0; i < MODEL_POOLS; i++) {
                 const struct model_pool *p = &r->m.pools[i];
-                int all[2] = { 0, 0 }, assigned[2] = { 0, 0 }, reserved[2] = { 0, 0 };
+                int all[2] = {}, assigned[2] = {}, reserved[2] = {};
 
                 (void)snprintf(name, sizeof(name), "p%d", i);
                 if (ipam_pool_get(r->w.m, name, &info) != p->exists)
@@ -1246,7 +1246,7 @@ TEST(slow_restore_changes_only_what_new_services_have_taken, .rows = 50)
 {
         enum { N_OLD = 10 };
         CLEANUP(freep) struct run *r = xcalloc(1, sizeof(*r));
-        bool is_taken[256] = { false };
+        bool is_taken[256] = {};
         int next_new = N_OLD;
 
         ipam_fixture_init(&r->w, 0);

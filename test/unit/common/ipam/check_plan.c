@@ -298,7 +298,7 @@ static void do_replace(struct ipam_fixture *w, const char *key)
 
 static void do_refused(struct ipam_fixture *w, char *args)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         char key[128];
         struct ipam_fixture_svc *s = ipam_fixture_find_svc(w, full_key(key, strsep(&args, " ")));
 
@@ -528,7 +528,7 @@ TEST(describing_a_long_ingress_list_takes_linear_memory)
         memset(name, 'h', NAME_LEN);
         for (size_t i = 0; i < N; i++)
                 ingress[i] = (struct service_ingress){ .ip = "", .hostname = name, .ip_mode = "" };
-        m = ipam_new(&(struct ipam_conf){ 0 });
+        m = ipam_new(&(struct ipam_conf){});
         ck_assert_uint_gt(strlen(plan_describe_foreign_ips(a, m, "d/x", &s)), (size_t)N * NAME_LEN);
         ck_assert_uint_lt(arena_used(a), (size_t)2 * N * NAME_LEN);
 }

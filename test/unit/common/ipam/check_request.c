@@ -162,8 +162,8 @@ TEST(parses_requests, .rows = ARRAY_LEN(cases))
         struct object *o = object_make(service_decode,
                 &(struct object_text){ "ns", "web", 77, cases[_i].meta, cases[_i].spec, cases[_i].status });
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
-        struct kv_list labels = { 0 };
+        CLEANUP(buf_fini) struct buf b = {};
+        struct kv_list labels = {};
         struct request q;
 
         request_init(&q, a, service_of(o), &labels);
@@ -186,7 +186,7 @@ static const struct {
 /* Parsing stops at the third address. */
 TEST(rejects_long_address_list, .rows = ARRAY_LEN(long_lists))
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
         CLEANUP(object_freep) struct object *o = nullptr;
         struct request q;

@@ -59,7 +59,7 @@ static void add_labels(struct buf *b, const struct scenario *c, const struct pad
 static struct object *make_service(
         const char *name, const struct scenario *c, const struct padding *p, const char *status)
 {
-        CLEANUP(buf_fini) struct buf meta = BUF_INIT, spec = BUF_INIT;
+        CLEANUP(buf_fini) struct buf meta = {}, spec = {};
 
         add_labels(&meta, c, p, LABELS);
         buf_adds(&meta, ",'annotations':{");
@@ -78,7 +78,7 @@ static struct object *make_service(
 
 static struct object *make_namespace(const struct scenario *c, const struct padding *p)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT, pruned = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {}, pruned = {};
 
         buf_adds(&text, "{'metadata':{'name':'d',");
         add_labels(&text, c, p, NS_LABELS);
@@ -110,8 +110,8 @@ static bool share_ip(const struct scenario *c, const struct padding *p)
                 object_from(pool_decode, "{'metadata':{'name':'p'},'spec':{'addresses':['" IP "/32']}}");
         CLEANUP(object_freep) struct object *s = make_service("s", c, p, has_ip[0] ? HAS_IP : "");
         CLEANUP(object_freep)
-        struct object *neighbor = make_service("n", &(struct scenario){ 0 }, common, has_ip[1] ? HAS_IP : "");
-        CLEANUP(ipam_freep) struct ipam *m = ipam_new(&(struct ipam_conf){ 0 });
+        struct object *neighbor = make_service("n", &(struct scenario){}, common, has_ip[1] ? HAS_IP : "");
+        CLEANUP(ipam_freep) struct ipam *m = ipam_new(&(struct ipam_conf){});
 
         ipam_set_pools(m, (const struct pool *[]){ pool_of(pool) }, 1, 0);
         ck_assert(ends_with_ip(m, c->is_neighbor_first ? neighbor : s, pool));
@@ -130,7 +130,7 @@ static bool is_served(const struct scenario *c, const struct padding *p)
                 expressions[c->op]);
         CLEANUP(object_freep)
         struct object *s = make_service("s", c, p, c->has_ip ? HAS_IP : ""), *ns = make_namespace(c, p);
-        CLEANUP(ipam_freep) struct ipam *m = ipam_new(&(struct ipam_conf){ 0 });
+        CLEANUP(ipam_freep) struct ipam *m = ipam_new(&(struct ipam_conf){});
 
         ipam_set_pools(m, (const struct pool *[]){ pool_of(pool) }, 1, 0);
         ipam_set_namespaces(m, (const struct object *[]){ ns }, 1);
@@ -140,7 +140,7 @@ static bool is_served(const struct scenario *c, const struct padding *p)
 /* True if an advertisement with a selector applies to the Service, as the speakers decode it. */
 static bool is_advertised(const struct scenario *c, const struct padding *p)
 {
-        CLEANUP(buf_fini) struct buf meta = BUF_INIT, status = BUF_INIT;
+        CLEANUP(buf_fini) struct buf meta = {}, status = {};
         CLEANUP(object_freep)
         struct object *
                 s = nullptr,
@@ -190,8 +190,8 @@ TEST(padding_takes_nothing_and_grants_nothing, .rows = ARRAY_LEN(paddings))
 TEST(pool_annotation_is_read_among_many)
 {
         CLEANUP(object_freep)
-        struct object *s = make_service(
-                "s", &(struct scenario){ 0 }, &(struct padding){ ANNOTATIONS, 70, true }, HAS_IP);
+        struct object *s =
+                make_service("s", &(struct scenario){}, &(struct padding){ ANNOTATIONS, 70, true }, HAS_IP);
 
         ck_assert_str_eq(kv_get(&s->annotations, PLAN_POOL_ANNOTATION), "p");
         ck_assert_int_eq(service_of(s)->exceeded, SERVICE_LIMIT_ANNOTATIONS);

@@ -36,7 +36,7 @@ static void fixture_init_with(struct fixture *r, const struct confstate_conf *wi
 {
         struct confstate_conf state = *with;
 
-        *r = (struct fixture){ 0 };
+        *r = (struct fixture){};
         log_set_fd(open("/dev/null", O_WRONLY));
         ck_assert_int_eq(uv_loop_init(&r->loop), 0);
         r->api = fake_kube_new(&r->loop);

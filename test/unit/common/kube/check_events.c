@@ -26,7 +26,7 @@ static int record_event(struct event_correlator *b, uint64_t now_ms, const char 
 
 static void body_of(const struct event_entry *e, cJSON **ret)
 {
-        struct buf b = BUF_INIT;
+        struct buf b = {};
 
         event_entry_body(e, "metallb-controller", "node-1", &b);
         ck_assert(buf_ok(&b));
@@ -40,7 +40,7 @@ TEST(new_event_is_written_immediately)
 {
         CLEANUP(event_correlator_freep) struct event_correlator *b = nullptr;
         CLEANUP(json_deletep) cJSON *json = nullptr;
-        CLEANUP(buf_fini) struct buf name = BUF_INIT;
+        CLEANUP(buf_fini) struct buf name = {};
         const struct event_spec t = { .object = &service,
                 .type = EVENT_WARNING,
                 .reason = "AllocationFailed",
@@ -386,7 +386,7 @@ TEST(handles_retry_after_expiry_and_rejection)
 TEST(names_and_messages_are_truncated)
 {
         CLEANUP(event_correlator_freep) struct event_correlator *b = nullptr;
-        CLEANUP(buf_fini) struct buf name = BUF_INIT, body = BUF_INIT;
+        CLEANUP(buf_fini) struct buf name = {}, body = {};
         char object[300], message[5000];
         struct event_entry *e;
 
@@ -409,7 +409,7 @@ TEST(names_and_messages_are_truncated)
 TEST(names_are_unique)
 {
         CLEANUP(event_correlator_freep) struct event_correlator *b = nullptr;
-        CLEANUP(buf_fini) struct buf one = BUF_INIT, two = BUF_INIT;
+        CLEANUP(buf_fini) struct buf one = {}, two = {};
 
         b = event_correlator_new();
         ck_assert_int_eq(record_event(b, 0, "web", "m1"), 0);
@@ -459,7 +459,7 @@ static void on_request(void *ctx, struct fake_conn *c, const struct fake_request
 
 static void fixture_open(struct fixture *w, int status)
 {
-        struct kube_conf conf = { .server = nullptr };
+        struct kube_conf conf = {};
 
         w->status = status;
         ck_assert_int_eq(uv_loop_init(&w->loop), 0);
@@ -506,7 +506,7 @@ static const struct {
 
 TEST(events_are_written, .rows = ARRAY_LEN(write_cases))
 {
-        struct fixture w = { .status = 0 };
+        struct fixture w = {};
 
         fixture_open(&w, write_cases[_i].status);
         for (unsigned i = 0; i < 3; i++)
@@ -533,7 +533,7 @@ static bool has_retried(void *ctx)
 TEST(transient_error_is_retried, .rows = 2)
 {
         static const int status[] = { 503, 403 };
-        struct fixture w = { .status = 0 };
+        struct fixture w = {};
 
         fixture_open(&w, status[_i]);
         events_record(w.ev, &service, EVENT_WARNING, "Reason", "m");
@@ -550,7 +550,7 @@ static bool is_written(void *ctx)
 /* A newly started API server can take much longer than a few seconds to load the roles. */
 TEST(denial_after_server_start_is_retried)
 {
-        struct fixture w = { .status = 0 };
+        struct fixture w = {};
 
         fixture_open(&w, 403);
         events_record(w.ev, &service, EVENT_WARNING, "Reason", "m");
@@ -574,7 +574,7 @@ static bool are_all_written(void *ctx)
 /* During an outage, events wait instead of using up their retries. Afterwards, all events are written. */
 TEST(events_wait_during_outage)
 {
-        struct fixture w = { .status = 0 };
+        struct fixture w = {};
         const struct kube_call call = { .method = "GET", .path = "/livez", .on_done = ignore };
 
         fixture_open(&w, -1);
@@ -593,7 +593,7 @@ TEST(events_wait_during_outage)
 
 TEST(defer_postpones_writes)
 {
-        struct fixture w = { .status = 0 };
+        struct fixture w = {};
 
         fixture_open(&w, 201);
         events_defer(w.ev, 400);
@@ -613,7 +613,7 @@ static bool is_idle(void *ctx)
 /* A flush at shutdown overrides both the delay for repeats and events_defer(). */
 TEST(flush_writes_pending_events)
 {
-        struct fixture w = { .status = 0 };
+        struct fixture w = {};
 
         fixture_open(&w, 201);
         events_record(w.ev, &service, EVENT_NORMAL, "Reason", "m0");
@@ -634,7 +634,7 @@ TEST(flush_writes_pending_events)
 
 TEST(events_lost_at_close_are_counted)
 {
-        struct fixture w = { .status = 0 };
+        struct fixture w = {};
         double failed;
 
         fixture_open(&w, 0);
@@ -651,7 +651,7 @@ TEST(events_lost_at_close_are_counted)
 
 TEST(concurrent_writes_are_limited)
 {
-        struct fixture w = { .status = 0 };
+        struct fixture w = {};
 
         fixture_open(&w, 0);
         for (unsigned i = 0; i < 20; i++)
@@ -667,7 +667,7 @@ TEST(concurrent_writes_are_limited)
 TEST(close_at_any_time)
 {
         for (unsigned iterations = 0; iterations < 60; iterations++) {
-                struct fixture w = { .status = 0 };
+                struct fixture w = {};
 
                 fixture_open(&w, iterations % 2 ? 201 : iterations % 3 ? 500 : 0);
                 for (unsigned i = 0; i < 6; i++)
@@ -710,7 +710,7 @@ static void close_recorder(uv_timer_t *t)
  * a timer, and libuv 1.45 runs timers after close callbacks, so the recorder must close from a timer too. */
 TEST(closing_recorder_does_not_read_freed_client)
 {
-        struct fixture w = { .status = 0 };
+        struct fixture w = {};
         uv_timer_t timer = { .data = &w };
 
         fixture_open(&w, 201);

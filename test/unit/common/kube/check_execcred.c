@@ -53,8 +53,8 @@ TEST(exec_config_is_parsed, .rows = ARRAY_LEN(exec_configs))
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(64);
         CLEANUP(kube_conf_fini) struct kube_conf conf = conf_with(exec_configs[_i].exec);
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
-        struct err e = { 0 };
+        CLEANUP(buf_fini) struct buf b = {};
+        struct err e = {};
         struct execcred x;
         int r = execcred_parse_config(&x, a, &conf, &e);
 
@@ -76,7 +76,7 @@ TEST(request_includes_cluster_info)
         CLEANUP(arena_freep) struct arena *a = arena_new(64);
         CLEANUP(kube_conf_fini)
         struct kube_conf conf = conf_with("{\"command\":\"x\"," API ",\"provideClusterInfo\":true}");
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         struct execcred x;
 
         ck_assert_int_eq(execcred_parse_config(&x, a, &conf, nullptr), 0);
@@ -122,7 +122,7 @@ TEST(response_is_applied, .rows = ARRAY_LEN(responses))
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(64);
         CLEANUP(kube_conf_fini) struct kube_conf conf = conf_with("{\"command\":\"x\"," API "}");
-        struct err e = { 0 };
+        struct err e = {};
         struct execcred x;
         int64_t until = 0;
         int r;
@@ -191,7 +191,7 @@ static const struct {
 TEST(plugin_is_run, .rows = ARRAY_LEN(plugins), .timeout_s = 60)
 {
         CLEANUP(kube_conf_fini) struct kube_conf conf = { .server = strdup("https://h") };
-        struct err e = { 0 };
+        struct err e = {};
         char path[128];
         int64_t until;
         int r;
@@ -221,7 +221,7 @@ TEST(unrunnable_plugin_is_reported, .timeout_s = 60)
         CLEANUP(kube_conf_fini)
         struct kube_conf interactive =
                 conf_with("{\"command\":\"true\"," API ",\"interactiveMode\":\"Always\"}");
-        struct err e = { 0 };
+        struct err e = {};
         int64_t until;
 
         ck_assert_int_eq(execrun(&conf, &until, 60, &e), -ENOENT);

@@ -268,7 +268,7 @@ TEST(debounce_reports_only_missing_permission, .rows = ARRAY_LEN(debounce_cases)
 TEST(blanket_denial_does_not_count_as_missing)
 {
         struct model m = { .rng = { 1 } };
-        struct permission_state permission = { .denied_for_ms = 0 };
+        struct permission_state permission = {};
         bool answered;
 
         open_client(&m);
@@ -288,7 +288,7 @@ TEST(blanket_denial_does_not_count_as_missing)
 TEST(lasting_blanket_denial_is_reported)
 {
         struct model m = { .rng = { 1 } };
-        struct permission_state permission = { .denied_for_ms = 0 };
+        struct permission_state permission = {};
 
         open_client(&m);
         ck_assert_int_eq(denied_classify(m.k, &permission, ERR_DENIED), -EAGAIN);

@@ -41,7 +41,7 @@ static const struct {
 
 TEST(response_maps_to_code_and_message, .rows = ARRAY_LEN(responses))
 {
-        struct client_fixture w = { .status = 0 };
+        struct client_fixture w = {};
         struct kube_response res;
 
         client_fixture_open(&w, handler_reply, nullptr);
@@ -65,7 +65,7 @@ TEST(response_maps_to_code_and_message, .rows = ARRAY_LEN(responses))
 /* A loopback server is reached directly, just as kubectl reaches kind or minikube when HTTPS_PROXY is set. */
 TEST(loopback_server_ignores_proxy)
 {
-        struct client_fixture w = { .status = 0 };
+        struct client_fixture w = {};
 
         ck_assert_int_eq(setenv("http_proxy", "http://127.0.0.1:1", 1), 0);
         client_fixture_open(&w, handler_reply, nullptr);
@@ -96,7 +96,7 @@ TEST(encrypted_key_is_rejected)
 {
         struct kube_conf conf = { .cert_data = (char[]){ CERTIFICATE },
                 .key_data = (char[]){ ENCRYPTED_KEY } };
-        struct client_fixture w = { .status = 0 };
+        struct client_fixture w = {};
         struct kube *plain;
         unsigned n_closed = 0;
         char url[64];
@@ -132,7 +132,7 @@ TEST(request_is_sent_as_specified, .rows = ARRAY_LEN(requests))
 {
         const struct kube_conf conf = { .token = (char[]){ "s3cret" },
                 .impersonate_headers = (char[]){ "Impersonate-User: me\nImpersonate-Group: a b" } };
-        struct client_fixture w = { .status = 0 };
+        struct client_fixture w = {};
         char line[128];
 
         client_fixture_open_conf(&w, handler_reply, nullptr, &conf);
@@ -167,7 +167,7 @@ TEST(request_is_sent_as_specified, .rows = ARRAY_LEN(requests))
  * earlier request may remain. */
 TEST(reused_handle_keeps_no_state)
 {
-        struct client_fixture w = { .status = 0 };
+        struct client_fixture w = {};
         unsigned n = 0;
 
         client_fixture_open(&w, handler_reply, nullptr);
@@ -204,7 +204,7 @@ TEST(reused_handle_keeps_no_state)
 
 TEST(large_body_is_sent_completely)
 {
-        struct client_fixture w = { .status = 0 };
+        struct client_fixture w = {};
         size_t len = 300000;
         char *body = malloc(len);
 
@@ -241,7 +241,7 @@ static bool all_done(void *ctx)
 TEST(concurrent_requests_are_limited)
 {
         const struct kube_limits limits = { .max_in_flight = 4 };
-        struct client_fixture w = { .status = 0 };
+        struct client_fixture w = {};
 
         client_fixture_open(&w, handler_defer, &limits);
         for (unsigned i = 0; i < 40; i++)
@@ -259,7 +259,7 @@ TEST(concurrent_requests_are_limited)
 TEST(streams_bypass_concurrency_limit)
 {
         const struct kube_limits limits = { .max_in_flight = 1 };
-        struct client_fixture w = { .status = 0 };
+        struct client_fixture w = {};
 
         client_fixture_open(&w, handler_defer, &limits);
         get(&w, 0, "/held");
@@ -277,7 +277,7 @@ TEST(streams_bypass_concurrency_limit)
 TEST(the_queue_is_bounded)
 {
         const struct kube_limits limits = { .max_in_flight = 1, .max_queued = 3 };
-        struct client_fixture w = { .status = 0 };
+        struct client_fixture w = {};
 
         client_fixture_open(&w, handler_defer, &limits);
         for (unsigned i = 0; i < 3; i++)
@@ -352,7 +352,7 @@ static const struct {
 TEST(transport_failure_is_reported_once, .rows = ARRAY_LEN(failures))
 {
         const struct kube_limits limits = { .request_ms = 500 };
-        struct client_fixture w = { .status = 0 };
+        struct client_fixture w = {};
 
         current_failure = failures[_i].mode;
         client_fixture_open(&w, misbehave, &limits);
@@ -368,8 +368,8 @@ TEST(transport_failure_is_reported_once, .rows = ARRAY_LEN(failures))
 TEST(connection_refused_is_reported)
 {
         const struct kube_conf conf = { .server = (char[]){ "http://127.0.0.1:1/" } };
-        struct client_fixture w = { .status = 0 };
-        struct err e = { 0 };
+        struct client_fixture w = {};
+        struct err e = {};
 
         ck_assert_int_eq(uv_loop_init(&w.loop), 0);
         w.f = fake_http_new(&w.loop, handler_defer, &w);
@@ -395,7 +395,7 @@ static void handler_large_body(void *ctx, struct fake_conn *c, const struct fake
 TEST(response_size_is_bounded)
 {
         const struct kube_limits limits = { .max_response = 2999 }, enough = { .max_response = 3000 };
-        struct client_fixture w = { .status = 0 }, v = { .status = 0 };
+        struct client_fixture w = {}, v = {};
 
         client_fixture_open(&w, handler_large_body, &limits);
         get(&w, 0, "/x");
@@ -425,7 +425,7 @@ static bool has_data(void *ctx)
 TEST(stream_delivers_bytes_as_they_arrive)
 {
         const struct kube_limits limits = { .request_ms = 100 };
-        struct client_fixture w = { .status = 0 };
+        struct client_fixture w = {};
 
         client_fixture_open(&w, handler_defer, &limits);
         watch(&w, 0, "/s");
@@ -450,7 +450,7 @@ TEST(stream_delivers_bytes_as_they_arrive)
 
 TEST(stream_with_error_status_delivers_no_data)
 {
-        struct client_fixture w = { .status = 0 };
+        struct client_fixture w = {};
 
         client_fixture_open(&w, handler_reply, nullptr);
         w.status = 410;
@@ -466,7 +466,7 @@ TEST(stream_with_error_status_delivers_no_data)
 
 TEST(on_data_can_end_stream)
 {
-        struct client_fixture w = { .status = 0 };
+        struct client_fixture w = {};
 
         client_fixture_open(&w, handler_defer, nullptr);
         watch(&w, 0, "/s");
@@ -504,7 +504,7 @@ static unsigned trickle(struct client_fixture *w, unsigned n)
 
 TEST(burst_is_read_in_batches, .rows = 2)
 {
-        struct client_fixture w = { .status = 0 };
+        struct client_fixture w = {};
         uint64_t started_ms;
         unsigned reads;
 
@@ -538,7 +538,7 @@ static bool has_two_pending(void *ctx)
 /* With HTTP/1.1, each stream has its own connection. */
 TEST(busy_connection_does_not_starve_others, .rows = 2)
 {
-        struct client_fixture w = { .status = 0 };
+        struct client_fixture w = {};
         unsigned quiet = (unsigned)_i;
 
         client_fixture_open(&w, handler_defer, nullptr);
@@ -570,7 +570,7 @@ static const enum failure_mode stall_modes[] = { STALL, STALL_IN_ERROR };
 
 TEST(stream_without_response_times_out, .rows = ARRAY_LEN(stall_modes))
 {
-        struct client_fixture w = { .status = 0 };
+        struct client_fixture w = {};
 
         current_failure = stall_modes[_i];
         client_fixture_open(&w, misbehave, nullptr);

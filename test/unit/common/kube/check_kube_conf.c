@@ -109,16 +109,15 @@ static const struct {
                         .tls_server_name = (char[]){ "kube" },
                         .proxy_url = (char[]){ "http://p:1" },
                         .insecure = true } },
-        { "empty", "", -ENOENT, "no current-context", { .server = nullptr } },
-        { "a list", "[]", -ENOENT, "no current-context", { .server = nullptr } },
-        { "no context", "current-context: z\n", -ENOENT, "context \"z\" does not exist",
-                { .server = nullptr } },
-        { "no cluster", CONTEXTS, -ENOENT, "cluster \"c\" does not exist", { .server = nullptr } },
-        { "no user", CONTEXTS CLUSTERS, -ENOENT, "user \"u\" does not exist", { .server = nullptr } },
+        { "empty", "", -ENOENT, "no current-context", {} },
+        { "a list", "[]", -ENOENT, "no current-context", {} },
+        { "no context", "current-context: z\n", -ENOENT, "context \"z\" does not exist", {} },
+        { "no cluster", CONTEXTS, -ENOENT, "cluster \"c\" does not exist", {} },
+        { "no user", CONTEXTS CLUSTERS, -ENOENT, "user \"u\" does not exist", {} },
         { "no server", CONTEXTS "clusters: [{name: c, cluster: {}}]\n" USER(""), -EINVAL, "has no server",
-                { .server = nullptr } },
+                {} },
         { "odd server", CONTEXTS "clusters: [{name: c, cluster: {server: 'ftp://h'}}]\n" USER(""), -EINVAL,
-                "neither https:// nor http://", { .server = nullptr } },
+                "neither https:// nor http://", {} },
         { "a program", CONTEXTS CLUSTERS USER("exec: {command: aws, apiVersion: x}"), 0, "",
                 { .server = (char[]){ "https://10.0.0.1:6443" },
                         .ns = (char[]){ "shop" },
@@ -144,19 +143,18 @@ static const struct {
                         .ns = (char[]){ "shop" },
                         .token = (char[]){ "t" } } },
         { "a line end in a group", CONTEXTS CLUSTERS USER("as: x, as-groups: [\"a\\r\\nHost: y\"]"), -EINVAL,
-                "user \"u\": an impersonation field contains a line break", { .server = nullptr } },
+                "user \"u\": an impersonation field contains a line break", {} },
         { "auth-provider", CONTEXTS CLUSTERS USER("auth-provider: {name: gcp}"), -ENOTSUP,
-                "auth-provider gcp", { .server = nullptr } },
-        { "password", CONTEXTS CLUSTERS USER("username: me, password: x"), -ENOTSUP, "password",
-                { .server = nullptr } },
+                "auth-provider gcp", {} },
+        { "password", CONTEXTS CLUSTERS USER("username: me, password: x"), -ENOTSUP, "password", {} },
         { "certificate without key", CONTEXTS CLUSTERS USER("client-certificate: c"), -EINVAL, "but not both",
-                { .server = nullptr } },
+                {} },
         { "key without certificate", CONTEXTS CLUSTERS USER("client-key-data: S0VZ"), -EINVAL, "but not both",
-                { .server = nullptr } },
+                {} },
         { "bad base64", CONTEXTS CLUSTER("certificate-authority-data: '***'") USER(""), -EINVAL,
-                "certificate-authority-data is not base64", { .server = nullptr } },
+                "certificate-authority-data is not base64", {} },
         { "odd types", "current-context: 5\ncontexts: {a: b}\nclusters: x\nusers: [1, null, [], {name: 3}]\n",
-                -ENOENT, "no current-context", { .server = nullptr } },
+                -ENOENT, "no current-context", {} },
 };
 
 static void conf_equal(const struct kube_conf *got, const struct kube_conf *want)
@@ -192,8 +190,8 @@ static int resolve(struct kube_conf *ret, const char *text, struct err *e)
 
 TEST(context_is_resolved, .rows = ARRAY_LEN(configs))
 {
-        struct kube_conf conf = { .server = nullptr }, again = { .server = nullptr };
-        struct err e = { 0 };
+        struct kube_conf conf = {}, again = {};
+        struct err e = {};
         int r = resolve(&conf, configs[_i].text, &e);
 
         ck_assert_msg(r == configs[_i].want, "%s: %d %s", configs[_i].name, r, e.text);
@@ -247,8 +245,8 @@ static const char *path_in_dir(const char *name)
 
 TEST(explicit_path_is_read)
 {
-        struct kube_conf conf = { .server = nullptr };
-        struct err e = { 0 };
+        struct kube_conf conf = {};
+        struct err e = {};
 
         files_write_in(dir, "config", OK);
         ck_assert_int_eq(kube_conf_load(&conf, path_in_dir("config"), nullptr, &e), 0);
@@ -266,8 +264,8 @@ TEST(explicit_path_is_read)
 
 TEST(kubeconfig_env_files_are_merged)
 {
-        struct kube_conf conf = { .server = nullptr };
-        struct err e = { 0 };
+        struct kube_conf conf = {};
+        struct err e = {};
         char list[512];
 
         files_write_in(dir, "one",
@@ -286,8 +284,8 @@ TEST(kubeconfig_env_files_are_merged)
 
 TEST(home_kubeconfig_is_last_fallback)
 {
-        struct kube_conf conf = { .server = nullptr };
-        struct err e = { 0 };
+        struct kube_conf conf = {};
+        struct err e = {};
 
         ck_assert_int_eq(kube_conf_load(&conf, nullptr, nullptr, &e), -ENOENT);
         ck_assert_ptr_nonnull(strstr(e.text, "no Kubernetes API server is configured"));
@@ -304,9 +302,9 @@ TEST(home_kubeconfig_is_last_fallback)
 
 TEST(kubeconfig_env_has_a_file_limit)
 {
-        CLEANUP(kube_conf_fini) struct kube_conf conf = { .server = nullptr };
-        CLEANUP(buf_fini) struct buf list = BUF_INIT;
-        struct err e = { 0 };
+        CLEANUP(kube_conf_fini) struct kube_conf conf = {};
+        CLEANUP(buf_fini) struct buf list = {};
+        struct err e = {};
 
         files_write_in(dir, "one", "");
         files_write_in(dir, "two", OK);
@@ -344,8 +342,8 @@ static const struct {
 
 TEST(kubectl_order_applies_in_a_pod, .rows = ARRAY_LEN(in_pod))
 {
-        CLEANUP(kube_conf_fini) struct kube_conf conf = { .server = nullptr };
-        struct err e = { 0 };
+        CLEANUP(kube_conf_fini) struct kube_conf conf = {};
+        struct err e = {};
 
         files_write_in(dir, "token", "secret");
         files_write_in(dir, "namespace", "tools");
@@ -365,8 +363,8 @@ TEST(kubectl_order_applies_in_a_pod, .rows = ARRAY_LEN(in_pod))
 
 TEST(in_cluster_config_is_loaded)
 {
-        struct kube_conf conf = { .server = nullptr };
-        struct err e = { 0 };
+        struct kube_conf conf = {};
+        struct err e = {};
 
         ck_assert_int_eq(kube_conf_in_cluster(&conf, dir, "10.96.0.1", "443", &e), -ENOENT);
         ck_assert_ptr_nonnull(strstr(e.text, "service account token"));
@@ -397,7 +395,7 @@ TEST(file_read_accepts_only_bounded_text)
 {
         CLEANUP(freep) char *text = nullptr;
         struct file_stamp one, two;
-        struct err e = { 0 };
+        struct err e = {};
         FILE *f;
 
         ck_assert_int_eq(file_read(&text, path_in_dir("one"), &one, &e), -ENOENT);
@@ -444,7 +442,7 @@ static const struct {
 
 TEST(paths_are_escaped, .rows = ARRAY_LEN(paths))
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         kube_path(&b, paths[_i].group, paths[_i].version, paths[_i].ns, paths[_i].resource, paths[_i].name,
                 paths[_i].sub);

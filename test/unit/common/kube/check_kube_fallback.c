@@ -169,7 +169,7 @@ static const struct {
 
 TEST(api_server_endpointslice_is_decoded, .rows = ARRAY_LEN(servers))
 {
-        CLEANUP(buf_fini) struct buf json = BUF_INIT, got = BUF_INIT;
+        CLEANUP(buf_fini) struct buf json = {}, got = {};
         CLEANUP(object_freep) struct object *o = nullptr;
         CLEANUP(json_deletep) cJSON *tree = nullptr;
         const struct endpointslice_api_servers *s;

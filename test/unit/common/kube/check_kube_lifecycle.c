@@ -16,7 +16,7 @@
 TEST(frozen_server_is_detected_and_recovers)
 {
         const struct kube_limits limits = { .silence_ms = 300 };
-        struct client_fixture w = { .status = 0 };
+        struct client_fixture w = {};
 
         client_fixture_open(&w, handler_defer, &limits);
         watch(&w, 0, "/s");
@@ -57,7 +57,7 @@ static void answer_probes(void *ctx, struct fake_conn *c, const struct fake_requ
 TEST(answered_probe_keeps_connection)
 {
         const struct kube_limits limits = { .silence_ms = 100 };
-        struct client_fixture w = { .status = 0 };
+        struct client_fixture w = {};
 
         client_fixture_open(&w, answer_probes, &limits);
         w.status = 403; /* Any response to the probe proves that the server is alive. */
@@ -160,7 +160,7 @@ TEST(separate_connection_is_closed_after_its_own_timeout, .rows = 2)
 TEST(idle_client_sends_no_probes)
 {
         const struct kube_limits limits = { .silence_ms = 50 };
-        struct client_fixture w = { .status = 0 };
+        struct client_fixture w = {};
         unsigned n_requests;
 
         client_fixture_open(&w, handler_reply, &limits);
@@ -204,7 +204,7 @@ static void open_with_token_file(struct client_fixture *w, char *path)
 TEST(unauthorized_reloads_token)
 {
         char path[] = "/tmp/check_kube.XXXXXX";
-        struct client_fixture w = { .status = 0 };
+        struct client_fixture w = {};
 
         open_with_token_file(&w, path);
         files_replace(path, "two");
@@ -223,7 +223,7 @@ TEST(unauthorized_reloads_token)
 TEST(unauthorized_with_same_token_is_reported)
 {
         char path[] = "/tmp/check_kube.XXXXXX";
-        struct client_fixture w = { .status = 0 };
+        struct client_fixture w = {};
         unsigned before;
 
         open_with_token_file(&w, path);
@@ -262,7 +262,7 @@ TEST(unauthorized_is_retried_only_once)
 {
         char path[] = "/tmp/check_kube.XXXXXX";
         const struct kube_conf conf = { .token_file = path };
-        struct client_fixture w = { .status = 0 };
+        struct client_fixture w = {};
         int fd = mkstemp(path);
 
         ck_assert_int_ge(fd, 0);
@@ -281,7 +281,7 @@ TEST(rotated_token_is_loaded_without_401)
 {
         char path[] = "/tmp/check_kube.XXXXXX";
         const struct kube_conf conf = { .token_file = path };
-        struct client_fixture w = { .status = 0 };
+        struct client_fixture w = {};
         int fd = mkstemp(path);
 
         ck_assert_int_ge(fd, 0);
@@ -312,7 +312,7 @@ TEST(rotated_token_is_loaded_without_401)
 TEST(cancel_at_any_time)
 {
         for (unsigned iterations = 0; iterations < 40; iterations++) {
-                struct client_fixture w = { .status = 0 };
+                struct client_fixture w = {};
 
                 client_fixture_open(&w, handler_reply, nullptr);
                 w.body = "{}";
@@ -341,7 +341,7 @@ TEST(close_at_any_time)
 {
         for (unsigned iterations = 0; iterations < 80; iterations++) {
                 const struct kube_limits limits = { .max_in_flight = 2, .silence_ms = 1 };
-                struct client_fixture w = { .status = 0 };
+                struct client_fixture w = {};
 
                 client_fixture_open(&w, iterations % 2 ? handler_reply : handler_defer, &limits);
                 for (unsigned i = 0; i < 5; i++)
@@ -380,7 +380,7 @@ static void handler_defer_some(void *ctx, struct fake_conn *c, const struct fake
 /* Closing from a callback also completes all other requests before the client is freed. */
 TEST(close_from_a_callback)
 {
-        struct client_fixture w = { .status = 0 };
+        struct client_fixture w = {};
         const struct kube_call call = {
                 .method = "GET", .path = "/x", .on_done = on_done_close, .ctx = &w.results[0]
         };
@@ -403,7 +403,7 @@ TEST(invalid_tls_server_name_is_reported)
         const struct kube_conf conf = { .server = (char[]){ "https://127.0.0.1:1" },
                 .tls_server_name = (char[]){ "not a host" } };
         struct kube *k = nullptr;
-        struct err e = { 0 };
+        struct err e = {};
         uv_loop_t loop;
 
         ck_assert_int_eq(uv_loop_init(&loop), 0);

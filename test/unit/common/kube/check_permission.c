@@ -30,7 +30,7 @@ static const struct {
 
 TEST(missing_permission_follows_from_history, .rows = ARRAY_LEN(cases))
 {
-        struct permission_state r = { .denied_for_ms = 0 };
+        struct permission_state r = {};
         bool is_missing = false;
         uint64_t now_ms = 1000;
 
@@ -51,7 +51,7 @@ TEST(missing_permission_follows_from_history, .rows = ARRAY_LEN(cases))
 
 TEST(revoked_permission_takes_ten_minutes)
 {
-        struct permission_state r = { .denied_for_ms = 0 };
+        struct permission_state r = {};
 
         permission_note_granted(&r);
         ck_assert(!permission_note_denied(&r, 5000));

@@ -33,7 +33,7 @@ static void put(struct store *s, const char *ns, const char *name, const char *r
 
 static void expect_order(struct store *s, const char *want)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
         const struct object **v = store_by_name(s);
 
         for (size_t i = 0; i < store_count(s); i++)

@@ -133,7 +133,7 @@ static const struct {
 static void check_case(int i, size_t chunk)
 {
         CLEANUP(stream_freep) struct stream *s = nullptr;
-        struct collected seen = { .n = 0 };
+        struct collected seen = {};
         size_t len = 0;
         const char *metadata;
         int r;
@@ -168,7 +168,7 @@ TEST(result_is_independent_of_split_point, .rows = ARRAY_LEN(cases))
 
         for (size_t cut = 0; cut <= len; cut++) {
                 CLEANUP(stream_freep) struct stream *s = nullptr;
-                struct collected seen = { .n = 0 };
+                struct collected seen = {};
                 int r;
 
                 s = stream_new(cases[_i].mode, cases[_i].max, on_object, &seen);
@@ -194,7 +194,7 @@ TEST(truncated_list_is_never_complete, .rows = ARRAY_LEN(cases))
                 len--;
         for (size_t cut = 0; cut < len; cut++) {
                 CLEANUP(stream_freep) struct stream *s = nullptr;
-                struct collected seen = { .n = 0 };
+                struct collected seen = {};
 
                 s = stream_new(STREAM_LIST, cases[_i].max, on_object, &seen);
                 ck_assert_int_eq(stream_write(s, cases[_i].text, cut), 0);
@@ -219,8 +219,8 @@ TEST(errors_are_sticky)
 TEST(metadata_is_bounded)
 {
         CLEANUP(stream_freep) struct stream *s = nullptr;
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
-        struct collected seen = { .n = 0 };
+        CLEANUP(buf_fini) struct buf text = {};
+        struct collected seen = {};
 
         buf_adds(&text, "{\"metadata\":{\"continue\":\"");
         for (unsigned i = 0; i < STREAM_METADATA_MAX; i++)
@@ -233,7 +233,7 @@ TEST(metadata_is_bounded)
 TEST(memory_is_bounded_by_the_limit)
 {
         CLEANUP(stream_freep) struct stream *s = nullptr;
-        struct collected seen = { .n = 0 };
+        struct collected seen = {};
         char chunk[1000];
 
         memset(chunk, 'x', sizeof(chunk));

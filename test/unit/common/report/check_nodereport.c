@@ -55,7 +55,7 @@ static struct ip_prefix prefix(const char *text)
 TEST(encodes_all_fields)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(16);
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         struct ip_prefix nets[] = { prefix("2001:db8::/64"), prefix("192.0.2.0/24") };
         struct nodereport_link links[] = { { "eth1", { 2, 0, 0, 0, 0, 2 }, false, nullptr, 0 },
                 { "eth0", { 2, 0, 0, 0, 0, 1 }, true, nets, 2 } };
@@ -66,9 +66,9 @@ TEST(encodes_all_fields)
                 { ip("2001:db8::9"), NODEREPORT_BLOCKED_BY_PEER, { 2, 0, 0, 0, 0, 8 }, "", "n3", 0, false },
                 { ip("192.0.2.9"), NODEREPORT_CONFLICT, { 2, 0, 0, 0, 0, 9 }, "eth0", "", 1700000001, false }
         };
-        struct nodereport_address anomalies[] = { { ip("192.0.2.11"), NODEREPORT_KERNEL, { 0 }, "kube-ipvs0",
-                                                          "", 0, false },
-                { ip("192.0.2.10"), NODEREPORT_NO_REPLY, { 0 }, "", "n2", 1700000002, false } };
+        struct nodereport_address anomalies[] = { { ip("192.0.2.11"), NODEREPORT_KERNEL, {}, "kube-ipvs0", "",
+                                                          0, false },
+                { ip("192.0.2.10"), NODEREPORT_NO_REPLY, {}, "", "n2", 1700000002, false } };
         struct nodereport r = { .version = "1.2.3",
                 .has_memberlist = true,
                 .joined = true,
@@ -90,7 +90,7 @@ TEST(encodes_all_fields)
 TEST(decode_and_encode_round_trip)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(16);
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         struct nodereport r;
 
         ck_assert_int_eq(nodereport_decode(&r, a, full_report(a, 1)), 0);
@@ -115,7 +115,7 @@ TEST(decode_and_encode_round_trip)
 TEST(format2_keys_round_trip)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(16);
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         struct nodereport_unfit unfit[] = { { ip("192.0.2.2"), "cutOff" }, { ip("192.0.2.1"), "noLink" } };
         struct ip unchecked[] = { ip("2001:db8::3"), ip("192.0.2.3") };
         struct nodereport r;
@@ -139,7 +139,7 @@ TEST(format2_keys_round_trip)
 TEST(format3_keys_round_trip)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(16);
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         struct nodereport r;
 
         ck_assert_int_eq(
@@ -151,7 +151,7 @@ TEST(format3_keys_round_trip)
 TEST(format6_keys_round_trip)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(16);
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         struct nodereport r;
 
         ck_assert_int_eq(
@@ -167,7 +167,7 @@ TEST(format7_keys_round_trip)
 {
         static const char text[] = "{\"v\":7,\"ring\":{\"joined\":true,\"slowsince\":10,\"slowuntil\":20}}";
         CLEANUP(arena_freep) struct arena *a = arena_new(16);
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         struct nodereport r;
 
         ck_assert_int_eq(nodereport_decode(&r, a, text), 0);
@@ -248,7 +248,7 @@ static const struct {
 TEST(large_cluster_is_summarized, .rows = ARRAY_LEN(size_cases))
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(16);
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         struct nodereport_link link = { "eth0", { 2, 0, 0, 0, 0, 1 }, true, nullptr, 0 };
         struct nodereport r = { .version = "1", .has_memberlist = true, .links = &link, .n_links = 1 }, got;
 

@@ -7,7 +7,7 @@
 
 static struct nodereport round_trip(struct arena *a, struct nodereport *r)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         struct nodereport copy;
 
         nodereport_encode(&b, r);
@@ -23,7 +23,7 @@ TEST(all_keys_round_trip)
                 "{\"n\":\"z\",\"s\":\"Established\",\"addr\":\"eth0\",\"since\":1,\"v4\":true,\"v6\":true,\"sent\":2,\"restart\":30,\"detect\":900,\"nodetect\":true,\"bfd\":\"Up\"},"
                 "{\"n\":\"a\",\"s\":\"Down\",\"bfd\":\"Down\",\"err\":\"e\",\"warn\":\"w\"},{\"n\":\"b\",\"s\":\"Ignored\"}]}}";
         CLEANUP(arena_freep) struct arena *a = arena_new(16);
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         struct nodereport r;
 
         ck_assert_int_eq(nodereport_decode(&r, a, text), 0);

@@ -21,7 +21,7 @@ TEST(trim_is_due_after_growth_stops)
                 { 8 * MIB, true }, { 8 * MIB, false },
                 { 8 * MIB, false }, /* All trimmed memory was needed again. */
                 { 100 * MIB, false }, { 90 * MIB, true }, { 20 * MIB, false }, { 5 * MIB, false } };
-        struct memtrim t = { .just_trimmed = false };
+        struct memtrim t = {};
 
         for (size_t i = 0; i < ARRAY_LEN(samples); i++)
                 ck_assert_msg(memtrim_is_due(&t, samples[i].resident) == samples[i].due, "look %zu", i);

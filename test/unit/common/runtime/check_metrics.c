@@ -15,7 +15,7 @@ static const double bounds[] = { 0.005, 0.5, 1, 10 };
 
 static void expect_output(struct metrics *m, const char *want)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
 
         metrics_print(m, &out);
         ck_assert(buf_ok(&out));
@@ -220,7 +220,7 @@ TEST(null_handles_do_nothing)
 TEST(many_series_print_in_order)
 {
         CLEANUP(metrics_freep) struct metrics *m = metrics_new();
-        CLEANUP(buf_fini) struct buf out = BUF_INIT, want = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {}, want = {};
         struct metrics_family *f;
 
         f = metrics_family(m, METRIC_GAUGE, "g", "G.", one_label, nullptr, 0);
@@ -256,7 +256,7 @@ TEST(series_are_bounded)
 TEST(output_limit_is_reported)
 {
         CLEANUP(metrics_freep) struct metrics *m = metrics_new();
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         struct metrics_family *f;
         char name[16];
 
@@ -298,7 +298,7 @@ static void *count_thread(void *arg)
 
 TEST(counts_while_printing)
 {
-        struct shared s = { 0 };
+        struct shared s = {};
         pthread_t thread;
         double last = 0;
 
@@ -309,7 +309,7 @@ TEST(counts_while_printing)
         s.count = metrics_with(s.counts, "x");
         ck_assert_int_eq(pthread_create(&thread, nullptr, count_thread, &s), 0);
         for (int i = 0; i < 50; i++) {
-                CLEANUP(buf_fini) struct buf out = BUF_INIT;
+                CLEANUP(buf_fini) struct buf out = {};
                 double now;
 
                 metrics_print(s.m, &out);

@@ -27,8 +27,8 @@ static void register_table(struct metrics *m, struct handles *h)
 TEST(table_fills_the_handles)
 {
         CLEANUP(metrics_freep) struct metrics *m = nullptr;
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        struct handles h = { .plain = nullptr };
+        CLEANUP(buf_fini) struct buf out = {};
+        struct handles h = {};
 
         register_table(nullptr, &h);
         ck_assert(!h.plain && !h.fixed && !h.family);
@@ -53,7 +53,7 @@ static const struct metric_def group_defs[] = {
 TEST(counter_group_prints_like_separate_counters)
 {
         CLEANUP(metrics_freep) struct metrics *grouped = nullptr, *separate = nullptr;
-        CLEANUP(buf_fini) struct buf got = BUF_INIT, want = BUF_INIT;
+        CLEANUP(buf_fini) struct buf got = {}, want = {};
         struct metrics_family *group;
 
         grouped = metrics_new();

@@ -33,7 +33,7 @@ static int open_content(bool is_pipe)
 TEST(limit_is_exact)
 {
         for (unsigned i = 0; i < 4; i++) {
-                CLEANUP(buf_fini) struct buf out = BUF_INIT;
+                CLEANUP(buf_fini) struct buf out = {};
                 bool fits = i < 2;
                 int fd = open_content(i % 2);
 
@@ -45,7 +45,7 @@ TEST(limit_is_exact)
 
 TEST(errors_are_returned)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         char head[4];
 
         ck_assert_int_eq(read_file(&out, "/proc/self/missing", 0, SIZE), -ENOENT);

@@ -40,7 +40,7 @@ static void on_readable(uv_poll_t *p, int status, int events)
 /* A timer that keeps restarting itself must not prevent the loop from polling a readable pipe. */
 TEST(rearming_timer_does_not_starve_io, .rows = 2)
 {
-        struct fixture f = { .runs = 0 };
+        struct fixture f = {};
         uv_loop_t loop;
         int fd[2];
 

@@ -37,7 +37,7 @@ static void update(unsigned id, unsigned ip, const char *group, const char *want
 
 static void start(void)
 {
-        events = (struct buf)BUF_INIT;
+        events = (struct buf){};
         spread = (struct announced_spread){ .index = &entries, .lb_class = "", .warn = warn };
 }
 

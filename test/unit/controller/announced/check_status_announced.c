@@ -44,7 +44,7 @@ static void wait_for(struct controller_fixture *s, const char *message)
 
 static void put_l2status(struct controller_fixture *s, const char *name, const char *node)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         buf_addf(&b,
                 "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"%s\"},\"status\":{\"node\":\"%s\",\"serviceName\":\"s0\","
@@ -56,7 +56,7 @@ static void put_l2status(struct controller_fixture *s, const char *name, const c
 /* Stores the node report of the speaker on @node in its ConfigurationState. */
 static void put_node_report(struct controller_fixture *s, const char *node, const char *report)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         buf_addf(&b,
                 "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"speaker-%s\",\"annotations\":{\"metallb.io/node-report\":",
@@ -83,7 +83,7 @@ static void delete_endpoints(struct controller_fixture *s)
 
 static void put_node(struct controller_fixture *s, const char *name, const char *ready)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         buf_addf(&b,
                 "{\"metadata\":{\"name\":\"%s\",\"labels\":{\"name\":\"%s\"}},\"status\":{\"conditions\":[{\"type\":"
@@ -134,7 +134,7 @@ TEST(condition_follows_l2statuses)
 
 static void put_l2status_for_uid(struct controller_fixture *s, const char *uid)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         buf_addf(&b,
                 "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"l2-a\",\"annotations\":{\"" STATUS_SERVICE_UID_HASH
@@ -200,7 +200,7 @@ TEST(deleted_l2status_is_dropped)
 /* Stores a node report in which n2 sees n1 in the memberlist state @state. */
 static void put_n2_view_of_n1(struct controller_fixture *s, const char *state)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         buf_addf(&b, "{\"v\":1,\"ring\":{\"joined\":true,\"members\":[{\"n\":\"n1\",\"s\":\"%s\"}]}}", state);
         put_node_report(s, "n2", buf_str(&b));
@@ -337,7 +337,7 @@ TEST(split_brain_is_reported)
 
 static void put_pod(struct controller_fixture *s, const char *ready)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         buf_addf(&b,
                 "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"speaker-a\",\"labels\":{\"component\":\"speaker\"}},"
@@ -404,7 +404,7 @@ TEST(reason_is_set_within_two_seconds)
 
 static void put_l2adv(struct controller_fixture *s, const char *name, const char *pools)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         buf_addf(&b,
                 "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"%s\"},\"spec\":{\"ipAddressPools\":[\"%s\"]}}",
@@ -613,7 +613,7 @@ TEST(endpointslice_outage_keeps_reason, .rows = 3)
  * not reported as unannounced meanwhile, but the wait is bounded. */
 TEST(grace_period_extends_during_mass_takeover)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         struct controller_fixture s;
 
         setup(&s);

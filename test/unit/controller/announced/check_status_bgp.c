@@ -16,7 +16,7 @@
 
 static void put(struct controller_fixture *s, const char *resource, const char *name, const char *body)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         buf_addf(&b, "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"%s\"},%s}", name, body);
         fake_cluster_put(s->api, resource, buf_str(&b));
@@ -24,7 +24,7 @@ static void put(struct controller_fixture *s, const char *resource, const char *
 
 static void put_report(struct controller_fixture *s, const char *report)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         buf_adds(&b,
                 "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"speaker-n1\",\"annotations\":{\"metallb.io/node-report\":");
@@ -35,7 +35,7 @@ static void put_report(struct controller_fixture *s, const char *report)
 
 static void put_pod(struct controller_fixture *s, const char *ready)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         buf_addf(&b,
                 "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"s\",\"labels\":{\"component\":\"speaker\"}},\"spec\":{\"nodeName\":\"n1\"},"

@@ -33,7 +33,7 @@ static void note_warning(void *ctx UNUSED, const char *resource, cJSON *o)
 /* In the JSON text, ' stands for " and ` for \". */
 static void PRINTF_LIKE(2, 3) put(const char *resource, const char *fmt, ...)
 {
-        CLEANUP(buf_fini) struct buf json = BUF_INIT;
+        CLEANUP(buf_fini) struct buf json = {};
         char text[2048];
         va_list ap;
 

@@ -25,7 +25,7 @@ static const struct {
         size_t want_spared;
         const char *slices[SLICES_MAX];
 } cases[] = {
-        { "no slices", "", 0, { nullptr } },
+        { "no slices", "", 0, {} },
         { "the usual case", "a/1 b/1 ", 0, { SLICE("web", DEAD("b") LIVE DEAD("a")) } },
         { "nothing on the node", "", 0, { SLICE("web", LIVE) } },
         { "the Pod is not ready", "", 0, { SLICE("web", POD_WITH("dead", "a", "'ready':false") LIVE) } },
@@ -97,9 +97,9 @@ static bool is_silent(void *ctx UNUSED, const char *node)
 TEST(selects_pods, .rows = ARRAY_LEN(cases))
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(64);
-        CLEANUP(buf_fini) struct buf got = BUF_INIT;
+        CLEANUP(buf_fini) struct buf got = {};
         const struct endpointslice_pods *slices[SLICES_MAX];
-        struct object *objects[SLICES_MAX] = { nullptr };
+        struct object *objects[SLICES_MAX] = {};
         struct dead_endpoints_input in = { "dead", "", slices, 0, find_service, is_silent, nullptr };
         struct dead_pod_list pods;
 

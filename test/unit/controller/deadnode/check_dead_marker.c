@@ -73,7 +73,7 @@ static void renew_lease(void)
 
 static void put_service(void)
 {
-        CLEANUP(buf_fini) struct buf endpoints = BUF_INIT;
+        CLEANUP(buf_fini) struct buf endpoints = {};
 
         for (int i = 0; i < N_PODS; i++) {
                 char name[16];
@@ -127,7 +127,7 @@ static void setup(void)
 {
         const struct informer_conf nodes = { .type = &resource_nodes, .decode = node_decode };
         const struct informer_conf services = { .type = &resource_services, .decode = service_decode };
-        struct kube_conf conf = { .server = nullptr };
+        struct kube_conf conf = {};
 
         memset(&f, 0, sizeof(f));
         f.is_leader = true;

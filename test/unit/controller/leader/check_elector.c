@@ -48,7 +48,7 @@ static int inject_fault(void *ctx, const struct fake_cluster_request *q)
 static void fixture_init_with(struct fixture *s, const struct kube_limits *limits)
 {
         ck_assert_int_eq(log_set_level("none"), 0);
-        *s = (struct fixture){ .n_open = 0 };
+        *s = (struct fixture){};
         ck_assert_int_eq(uv_loop_init(&s->loop), 0);
         s->api = fake_cluster_new(&s->loop);
         fake_cluster_set_fault(s->api, inject_fault, s);

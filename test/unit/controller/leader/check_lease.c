@@ -65,7 +65,7 @@ static void start(struct lease *l, const char *identity, uint64_t now_ms)
  * waiting. */
 static bool run_next_action(struct lease *l, struct server *s, uint64_t now_ms)
 {
-        CLEANUP(buf_fini) struct buf body = BUF_INIT;
+        CLEANUP(buf_fini) struct buf body = {};
         CLEANUP(json_deletep) cJSON *seen = nullptr;
         enum lease_result r;
         uint64_t at_ms = 0;
@@ -123,7 +123,7 @@ TEST(init_validates, .rows = ARRAY_LEN(init_cases))
 
 TEST(creates_missing_lease)
 {
-        struct server s = { .rv = 0 };
+        struct server s = {};
         struct lease l;
 
         start(&l, "a", 1000);
@@ -143,7 +143,7 @@ TEST(creates_missing_lease)
 
 TEST(renews_once_per_interval)
 {
-        struct server s = { .rv = 0 };
+        struct server s = {};
         struct lease l;
 
         start(&l, "a", 0);
@@ -190,7 +190,7 @@ TEST(acquires_existing_lease_when_allowed, .rows = ARRAY_LEN(existing_lease_case
 
 TEST(takes_over_only_after_holder_stops)
 {
-        struct server s = { .rv = 0 };
+        struct server s = {};
         struct lease a, b;
         uint64_t t, taken_ms;
 
@@ -209,9 +209,9 @@ TEST(takes_over_only_after_holder_stops)
 
 TEST(release_hands_over_at_once)
 {
-        CLEANUP(buf_fini) struct buf body = BUF_INIT;
+        CLEANUP(buf_fini) struct buf body = {};
         CLEANUP(json_deletep) cJSON *seen = nullptr;
-        struct server s = { .rv = 0 };
+        struct server s = {};
         struct lease a, b;
         uint64_t taken_ms;
 
@@ -234,7 +234,7 @@ TEST(release_hands_over_at_once)
 
 TEST(duplicate_identity_takes_over_once)
 {
-        struct server s = { .rv = 0 };
+        struct server s = {};
         struct lease a, b;
         unsigned swaps = 0;
         bool a_had = true;
@@ -259,8 +259,8 @@ TEST(duplicate_identity_takes_over_once)
 
 TEST(applied_write_with_lost_response_is_detected)
 {
-        CLEANUP(buf_fini) struct buf body = BUF_INIT;
-        struct server s = { .rv = 0 };
+        CLEANUP(buf_fini) struct buf body = {};
+        struct server s = {};
         struct lease l;
         uint64_t at_ms;
 
@@ -284,9 +284,9 @@ TEST(applied_write_with_lost_response_is_detected)
 
 TEST(lease_period_starts_when_write_is_sent)
 {
-        CLEANUP(buf_fini) struct buf body = BUF_INIT;
+        CLEANUP(buf_fini) struct buf body = {};
         CLEANUP(json_deletep) cJSON *seen = nullptr;
-        struct server s = { .rv = 0 };
+        struct server s = {};
         struct lease l;
 
         start(&l, "a", 0);
@@ -301,7 +301,7 @@ TEST(lease_period_starts_when_write_is_sent)
 
 TEST(each_term_has_its_own_acquire_time)
 {
-        struct server s = { .rv = 0 };
+        struct server s = {};
         struct lease a, b;
 
         start(&a, "a", 0);
@@ -317,7 +317,7 @@ TEST(each_term_has_its_own_acquire_time)
 
 TEST(deleted_lease_is_recreated)
 {
-        struct server s = { .rv = 0 };
+        struct server s = {};
         struct lease l;
 
         start(&l, "a", 0);
@@ -333,7 +333,7 @@ TEST(deleted_lease_is_recreated)
  * the last renewal (2). */
 TEST(deleted_lease_is_not_free_immediately, .rows = 3)
 {
-        struct server s = { .rv = 0 };
+        struct server s = {};
         struct lease a, b;
 
         start(&a, "a", 0);
@@ -353,7 +353,7 @@ TEST(deleted_lease_is_not_free_immediately, .rows = 3)
 
 TEST(unreachable_server_is_retried_once_a_second)
 {
-        struct server s = { .rv = 0 };
+        struct server s = {};
         struct lease l;
         unsigned n = 0;
         uint64_t at_ms;
@@ -361,7 +361,7 @@ TEST(unreachable_server_is_retried_once_a_second)
         start(&l, "a", 0);
         (void)run(&l, &s, 0, 100);
         for (uint64_t t = 110; t < 60000; t += 10) {
-                CLEANUP(buf_fini) struct buf body = BUF_INIT;
+                CLEANUP(buf_fini) struct buf body = {};
                 enum lease_action what = lease_next(&l, t, &at_ms);
 
                 ck_assert(lease_is_held(&l, t) == (t < 12000));
@@ -409,7 +409,7 @@ static void request_drop(struct sim_request *f)
 {
         free(f->body);
         cJSON_Delete(f->seen);
-        *f = (struct sim_request){ .active = false };
+        *f = (struct sim_request){};
 }
 
 static void request_apply(struct sim_request *f, struct server *s)
@@ -423,7 +423,7 @@ static void request_apply(struct sim_request *f, struct server *s)
 
 static void request_begin(struct process *p, struct rng *rng, uint64_t now_ms)
 {
-        CLEANUP(buf_fini) struct buf body = BUF_INIT;
+        CLEANUP(buf_fini) struct buf body = {};
         uint64_t at_ms;
         enum lease_action what = lease_next(&p->l, now_ms, &at_ms);
         bool slow = rng_below(rng, 100) < 10;
@@ -460,7 +460,7 @@ static void request_end(struct process *p, uint64_t now_ms)
         if (!p->f.applied && p->f.what != LEASE_READ && p->f.apply_ms != UINT64_MAX) {
                 request_drop(&p->late);
                 p->late = p->f;
-                p->f = (struct sim_request){ .active = false };
+                p->f = (struct sim_request){};
                 return;
         }
         request_drop(&p->f);
@@ -495,9 +495,9 @@ static void process_step(
 TEST(never_two_leaders, .rows = 10)
 {
         static const char *const names[N_PROCESSES] = { "a", "b", "c" };
-        struct process p[N_PROCESSES] = { { .down_until_ms = 0 } };
+        struct process p[N_PROCESSES] = {};
         struct rng rng = { .state = (uint64_t)_i + 1 };
-        struct server s = { .rv = 0 };
+        struct server s = {};
         uint64_t led_ms = 0, took = 0;
         int last = -1;
 

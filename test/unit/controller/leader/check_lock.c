@@ -211,12 +211,12 @@ static void request_drop(struct sim_request *f)
 {
         free(f->body);
         cJSON_Delete(f->json);
-        *f = (struct sim_request){ .active = false };
+        *f = (struct sim_request){};
 }
 
 static void request_begin(struct sim *w, struct process *p)
 {
-        CLEANUP(buf_fini) struct buf body = BUF_INIT;
+        CLEANUP(buf_fini) struct buf body = {};
         struct rng *rng = &w->s.rng;
         uint64_t at_ms, t = w->now_ms;
         struct leader_lock_op op = leader_lock_next(&p->l, t, &at_ms);
@@ -256,7 +256,7 @@ static void request_end(struct process *p, uint64_t now_ms)
                 /* The write has timed out at the client but will still reach the server. */
                 request_drop(&p->late);
                 p->late = p->f;
-                p->f = (struct sim_request){ .active = false };
+                p->f = (struct sim_request){};
                 return;
         }
         request_drop(&p->f);

@@ -85,7 +85,7 @@ TEST(own_changes_are_not_reverts)
 {
         const struct attempt there = { nullptr, HAS("10.0.0.1"), "10.0.0.2", false },
                              back = { nullptr, HAS("10.0.0.2"), "10.0.0.1", false };
-        struct drift_tracker f = { 0 };
+        struct drift_tracker f = {};
         uint64_t now_ms = 1000;
 
         for (int i = 0; i < 40; i++) {
@@ -98,7 +98,7 @@ TEST(own_changes_are_not_reverts)
 
 TEST(each_part_has_its_own_backoff)
 {
-        struct drift_tracker f = { 0 };
+        struct drift_tracker f = {};
         uint64_t now_ms = UINT32_MAX - 5000; /* The stored times wrap around. */
 
         assert_backs_off(&f, restore_pool, DRIFT_CONFLICT_ANNOTATION, &now_ms);
@@ -112,7 +112,7 @@ TEST(each_part_has_its_own_backoff)
 /* The controller alternates between two contents, and both are reverted. */
 TEST(alternating_content_backs_off)
 {
-        struct drift_tracker f = { 0 };
+        struct drift_tracker f = {};
         uint64_t now_ms = 1000;
 
         for (int i = 0; i < 10; i++) {
@@ -126,7 +126,7 @@ TEST(alternating_content_backs_off)
 TEST(backoff_ends, .rows = 3)
 {
         struct attempt at = restore_ip;
-        struct drift_tracker f = { 0 };
+        struct drift_tracker f = {};
         uint64_t now_ms = 1000;
 
         assert_backs_off(&f, at, DRIFT_CONFLICT_INGRESS, &now_ms);
@@ -144,7 +144,7 @@ TEST(backoff_ends, .rows = 3)
 TEST(six_edits_in_one_minute_are_frequent, .first_row = 5, .rows = 7)
 {
         static const char *const labels[] = { "'labels':{'a':'0'}", "'labels':{'a':'1'}" };
-        struct drift_tracker f = { 0 };
+        struct drift_tracker f = {};
         uint64_t now_ms = 100000;
         unsigned n_reports = 0, n_edits = 0;
 

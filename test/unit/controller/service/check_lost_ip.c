@@ -11,7 +11,7 @@ constexpr uint64_t REPORTED_MS = LOST_IP_REPORTED_S * 1000;
 
 static bool is_reported(const struct controller_fixture *s)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
 
         metrics_print(s->m, &text);
         ck_assert_ptr_null(strstr(buf_str(&text), "d/s1"));

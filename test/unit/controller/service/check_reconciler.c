@@ -359,7 +359,7 @@ static const char *pool_of_s0(const struct controller_fixture *s)
 
 TEST(repeated_pool_rename_is_not_a_conflict)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
         static const char *const names[] = { "p", "q" };
         struct controller_fixture s;
 
@@ -486,7 +486,7 @@ TEST(exports_controller_runtime_metrics)
                 "workqueue_retries_total{controller=\"service\",name=\"service\"} 1\n",
                 "rest_client_requests_total{code=\"422\",host=\"127.0.0.1:",
         };
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
         struct controller_fixture s;
 
         controller_fixture_init_with_pool(&s, "10.0.0.0/24");
@@ -505,7 +505,7 @@ TEST(exports_controller_runtime_metrics)
 /* One Service gets the only IP, and the other stays pending. */
 TEST(failed_allocation_counts_as_one_update_error)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
         struct controller_fixture s;
 
         controller_fixture_init_with_pool(&s, "10.0.0.0/32");

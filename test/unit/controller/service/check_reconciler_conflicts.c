@@ -11,7 +11,7 @@
 
 static void put_report(struct controller_fixture *s, bool has_conflict)
 {
-        CLEANUP(buf_fini) struct buf report = BUF_INIT, b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf report = {}, b = {};
 
         buf_adds(&report, "{\"v\":1,\"held\":[");
         if (has_conflict)

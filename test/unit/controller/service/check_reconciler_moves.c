@@ -35,7 +35,7 @@ static void put_requesting_ip(struct controller_fixture *s, const char *name, co
 static double n_plans(const struct controller_fixture *s)
 {
         static const char name[] = "\nmetallb_k8s_client_updates_total ";
-        CLEANUP(buf_fini) struct buf page = BUF_INIT;
+        CLEANUP(buf_fini) struct buf page = {};
         const char *at;
 
         metrics_print(s->m, &page);
@@ -274,7 +274,7 @@ TEST(late_write_by_previous_leader_is_kept, .rows = 2)
  * again first. */
 TEST(put_reuses_watch_event_without_get, .rows = 2)
 {
-        CLEANUP(buf_fini) struct buf s1 = BUF_INIT;
+        CLEANUP(buf_fini) struct buf s1 = {};
         const int digits = _i == 0 ? 10 : 10000;
         unsigned reads;
         struct controller_fixture s;

@@ -122,7 +122,7 @@ TEST(overdue_conditions_take_turns_with_new_services)
 
 static unsigned long read_counter(const struct controller_fixture *s, const char *line_start)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
         const char *line;
 
         metrics_print(s->m, &text);

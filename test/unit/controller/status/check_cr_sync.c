@@ -62,7 +62,7 @@ static void on_change(void *ctx, const struct object *old, const struct object *
 
 static void put_as(struct fixture *w, const char *name, const char *uid, int assigned)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         buf_addf(&b,
                 "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"%s\",\"uid\":\"%s\"},\"spec\":{\"addresses\":[\"10.0.0.0/24\"]},\"status\":"

@@ -79,7 +79,7 @@ static const struct {
 
 TEST(builds_service_patches, .rows = ARRAY_LEN(service_cases))
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         CLEANUP(json_deletep) cJSON *parsed = nullptr;
         struct condition old = { PLAN_CONDITION, service_cases[_i].old_status, "R", "m", 0, 1000000000 };
         struct kv old_annotation = { PLAN_OLD_POOL_ANNOTATION, "q" };
@@ -118,7 +118,7 @@ static const struct {
 
 TEST(builds_announced_condition_patches, .rows = ARRAY_LEN(announced_cases))
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT, want = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {}, want = {};
         struct condition old = { ANNOUNCED_CONDITION, announced_cases[_i].old_status, "R", "m", 0,
                 1000000000 };
         struct service s = { .meta = { .resource_version = "77" },
@@ -210,7 +210,7 @@ TEST(compares_pool_statuses, .rows = ARRAY_LEN(pool_cases))
 
 TEST(builds_pool_patches)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         struct pool p = { .meta = { .resource_version = "9", .generation = 5 },
                 .conditions = { pool_conditions, 2 } };
         struct patch_pool_status want = extended_status;
@@ -241,7 +241,7 @@ TEST(builds_advertisement_patches)
                 { "other/Writer", "Unknown", "X", "kept", 4, 1000000000 } };
         static const struct patch_condition want[] = { { PATCH_CONDITION_VALID, true, "Valid", "" },
                 { PATCH_CONDITION_EFFECTIVE, true, "Effective", "new \"words\"" } };
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         struct l2adv l = { .meta = { .resource_version = "9", .generation = 7 },
                 .conditions = { current, 3 } };
 

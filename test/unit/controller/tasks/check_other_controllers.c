@@ -83,7 +83,7 @@ static void teardown(struct fixture *r)
 
 static bool reports_other_controller(const struct fixture *r)
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
 
         metrics_print(r->m, &text);
         return !strstr(buf_str(&text), "\nmetallb_controller_rivals 0\n");

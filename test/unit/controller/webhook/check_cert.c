@@ -124,7 +124,7 @@ TEST(renewal_follows_validity_period, .rows = ARRAY_LEN(time_cases))
 
 TEST(reason_names_the_end_of_the_validity_period)
 {
-        struct cert_set renewed = CERT_SET_INIT;
+        struct cert_set renewed = {};
         struct cert_params later = params;
 
         ck_assert_str_eq(validate_at(&initial, NOW - DAY).reason, "the CA is not valid yet");
@@ -141,7 +141,7 @@ TEST(reason_names_the_end_of_the_validity_period)
 TEST(invalid_sets_require_renewal)
 {
         char empty[] = "", garbage[] = "x", truncated[] = "-----BEGIN CERTIFICATE-----\nMIIC";
-        struct cert_set other = CERT_SET_INIT;
+        struct cert_set other = {};
         struct cert_params other_params = params;
 
         other_params.dns = "other.svc";
@@ -153,7 +153,7 @@ TEST(invalid_sets_require_renewal)
                         enum cert_renewal renewal;
                         bool usable;
                 } rows[] = {
-                        { "nothing", CERT_SET_INIT, CERT_RENEW_ALL, false },
+                        { "nothing", {}, CERT_RENEW_ALL, false },
                         { "empty texts", { empty, empty, empty, empty }, CERT_RENEW_ALL, false },
                         { "rubbish", { garbage, garbage, garbage, garbage }, CERT_RENEW_ALL, false },
                         { "no CA key", { initial.ca_crt, nullptr, initial.tls_crt, initial.tls_key },
@@ -190,7 +190,7 @@ TEST(invalid_sets_require_renewal)
 
 TEST(renews_leaf)
 {
-        CLEANUP(cert_set_fini) struct cert_set s = CERT_SET_INIT;
+        CLEANUP(cert_set_fini) struct cert_set s = {};
         struct cert_params t = params;
         struct cert_result v;
 
@@ -214,7 +214,7 @@ TEST(supports_second_dns_name)
                 { "no name,IP:1.2.3.4", CERT_RENEW_NONE } };
 
         for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-                CLEANUP(cert_set_fini) struct cert_set s = CERT_SET_INIT;
+                CLEANUP(cert_set_fini) struct cert_set s = {};
                 struct cert_params t = params;
                 struct cert_result v;
 
@@ -234,7 +234,7 @@ TEST(supports_second_dns_name)
  * clients have the new bundle and all replicas serve the new leaf. */
 TEST(renews_ca)
 {
-        CLEANUP(cert_set_fini) struct cert_set s = CERT_SET_INIT, third = CERT_SET_INIT;
+        CLEANUP(cert_set_fini) struct cert_set s = {}, third = {};
         struct cert_set mixed;
         struct cert_params t = params;
         struct cert_result v;
@@ -264,7 +264,7 @@ TEST(renews_ca)
 /* A leaf certificate never expires later than its CA. */
 TEST(leaf_expires_with_ca)
 {
-        CLEANUP(cert_set_fini) struct cert_set s = CERT_SET_INIT;
+        CLEANUP(cert_set_fini) struct cert_set s = {};
         struct cert_params t = params;
 
         t.now_s = NOW + 10 * YEAR - 10 * DAY;
@@ -275,7 +275,7 @@ TEST(leaf_expires_with_ca)
 TEST(rejects_invalid_name_or_ca)
 {
         static const char *const names[] = { "", "a,IP:1.2.3.4", "a b", "a\nb", "*" };
-        CLEANUP(cert_set_fini) struct cert_set s = CERT_SET_INIT;
+        CLEANUP(cert_set_fini) struct cert_set s = {};
         struct cert_set bad = { (char[]){ "x" }, (char[]){ "y" }, nullptr, nullptr };
         struct cert_params t = params;
 
@@ -299,7 +299,7 @@ static cJSON *parsed(const struct buf *b)
 
 TEST(secret_round_trip)
 {
-        CLEANUP(buf_fini) struct buf patch = BUF_INIT, create = BUF_INIT;
+        CLEANUP(buf_fini) struct buf patch = {}, create = {};
         CLEANUP(object_freep) struct object *o = nullptr;
         CLEANUP(json_deletep) cJSON *p = nullptr, *c = nullptr;
         struct cert_set back;
@@ -357,7 +357,7 @@ TEST(decodes_and_patches_ca_bundles)
         struct object *foreign_crd = object_from(cert_objects_crd_decode,
                 "{'metadata':{'name':'c'},'spec':{'conversion':{'strategy':'Webhook','webhook':{"
                 "'clientConfig':{'service':{'namespace':'there'}}}}}}");
-        CLEANUP(buf_fini) struct buf p = BUF_INIT, q = BUF_INIT;
+        CLEANUP(buf_fini) struct buf p = {}, q = {};
 
         ck_assert_int_eq(cert_objects_bundles_match(webhook_config, "ca"), 0);
         ck_assert_int_eq(cert_objects_bundles_match(crd, "ca"), 1);

@@ -143,8 +143,8 @@ TEST(files_are_served_while_denial_is_unconfirmed, .rows = 3)
         const struct cert_params params = {
                 .dns = "hook.lb.svc", .now_s = (int64_t)time(nullptr), .lifetime_s = 365LL * 86400
         };
-        CLEANUP(cert_set_fini) struct cert_set set = CERT_SET_INIT;
-        CLEANUP(buf_fini) struct buf reason = BUF_INIT;
+        CLEANUP(cert_set_fini) struct cert_set set = {};
+        CLEANUP(buf_fini) struct buf reason = {};
         struct fixture r = { .denials = 1000, .outages = _i == 2 };
         struct tlsopt tls;
         struct webhook_server_conf conf = { .ns = "lb",
@@ -204,7 +204,7 @@ static bool has_cert(void *ctx)
 
 TEST(generates_once_if_response_arrives_before_watch_event)
 {
-        struct fixture r = { .denials = 0 };
+        struct fixture r = {};
         struct logged_rotator s;
 
         rotator_open(&s, &r);
@@ -221,7 +221,7 @@ TEST(generates_once_if_response_arrives_before_watch_event)
 /* No event follows the pause between two writes, so only the timer can end it. */
 TEST(secret_that_is_emptied_at_once_is_written_again)
 {
-        struct fixture r = { .denials = 0 };
+        struct fixture r = {};
         struct logged_rotator s;
 
         rotator_open(&s, &r);
@@ -235,7 +235,7 @@ TEST(secret_that_is_emptied_at_once_is_written_again)
 TEST(certificate_is_replaced_within_a_minute_after_the_clock_is_corrected)
 {
         const int64_t ahead_ms = 3 * 3600000LL;
-        struct fixture r = { .denials = 0 };
+        struct fixture r = {};
         struct logged_rotator s;
 
         clock_simulate_step(ahead_ms);
@@ -282,7 +282,7 @@ TEST(controllers_with_distant_clocks_replace_certificates_at_a_limited_rate,
         .rows = ARRAY_LEN(distant_clocks))
 {
         const int64_t behind_ms = distant_clocks[_i].behind_s * 1000;
-        struct fixture r = { .denials = 0 }, other = { .denials = 0 };
+        struct fixture r = {}, other = {};
         struct cert_rotator_conf conf = rotator_conf(&other);
         struct cert_rotator *rotator;
         struct logged_rotator s;
@@ -317,7 +317,7 @@ static const struct {
 
 TEST(ready_where_no_webhooks_are_installed, .rows = ARRAY_LEN(installations))
 {
-        CLEANUP(buf_fini) struct buf reason = BUF_INIT;
+        CLEANUP(buf_fini) struct buf reason = {};
         struct fixture r = { .denials = 1000, .deny_webhook_config = installations[_i].deny_webhook_config };
         struct tlsopt tls;
         struct webhook_server_conf conf = { .ns = "lb",

@@ -27,10 +27,10 @@ static char *to_json_quotes(const char *text)
  * Returns the parsed response. */
 static cJSON *convert(const char *version, const char *objects, const char *to)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT, in = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {}, in = {};
         CLEANUP(freep) char *list = to_json_quotes(objects);
         cJSON *tree = nullptr;
-        struct err e = { 0 };
+        struct err e = {};
 
         buf_addf(&in,
                 "{\"kind\":\"ConversionReview\",\"apiVersion\":\"apiextensions.k8s.io/%s\",\"request\":{\"uid\":\"u\","
@@ -86,7 +86,7 @@ TEST(converts, .rows = ARRAY_LEN(rows))
 {
         CLEANUP(freep) char *list = nullptr, *want_text = to_json_quotes(rows[_i].want), *got = nullptr;
         CLEANUP(json_deletep) cJSON *tree = nullptr, *want = nullptr;
-        struct buf b = BUF_INIT;
+        struct buf b = {};
 
         buf_addf(&b, "[%s]", rows[_i].from);
         list = buf_take(&b);
@@ -143,7 +143,7 @@ TEST(round_trip_is_lossless)
         char *middle = nullptr,
              *want_text = to_json_quotes(
                      V2("'name':'p','uid':'1'", COMMON_FIELDS V1BETA2_FIELDS ",'holdTime':'30s'"));
-        struct buf b = BUF_INIT;
+        struct buf b = {};
 
         /* The spec has no field that the v1beta1 schema would prune. */
         ck_assert_ptr_null(json_at(first_object(down), "spec.vrf"));
@@ -189,9 +189,9 @@ static const char *const malformed_reviews[] = { "", "{", "[]", "{}", "{'kind':'
 
 TEST(rejects_malformed_review, .rows = ARRAY_LEN(malformed_reviews))
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         CLEANUP(freep) char *text = to_json_quotes(malformed_reviews[_i]);
-        struct err e = { 0 };
+        struct err e = {};
 
         ck_assert_int_eq(convert_review(&out, text, strlen(text), &e), ERR_MALFORMED);
         ck_assert_str_ne(e.text, "");
@@ -200,9 +200,9 @@ TEST(rejects_malformed_review, .rows = ARRAY_LEN(malformed_reviews))
 TEST(rejects_too_many_json_values)
 {
         size_t n = 2u << 20;
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         CLEANUP(freep) char *text = malloc(n);
-        struct err e = { 0 };
+        struct err e = {};
 
         ck_assert_ptr_nonnull(text);
         memset(text, ',', n);

@@ -65,7 +65,7 @@ static void fill_snapshot(struct fixture *w)
  * 10.0.2.0/28). Also creates an L2Advertisement for "gold", a Node and a namespace. */
 static void fixture_init(struct fixture *w)
 {
-        *w = (struct fixture){ .n = { 0 } };
+        *w = (struct fixture){};
         add(w, WEBHOOK_POOLS,
                 &(struct object_text){ NS, "gold", 100, nullptr, "'addresses':['10.0.0.0/28']", nullptr });
         add(w, WEBHOOK_POOLS,
@@ -119,7 +119,7 @@ static void put_object(struct buf *b, const char *key, const struct row *row, co
 
 static char *build_review(const struct row *row)
 {
-        struct buf b = BUF_INIT;
+        struct buf b = {};
         char *text;
 
         buf_addf(&b,
@@ -145,9 +145,9 @@ static void run_review(struct review_response *ret, const struct row *row, const
 {
         CLEANUP(webhook_review_freep) struct webhook_review *a = nullptr;
         CLEANUP(freep) char *text = build_review(row);
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         const cJSON *list = nullptr, *item;
-        struct err e = { 0 };
+        struct err e = {};
         int r = webhook_review_new(&a, row->path, text, strlen(text), &e);
 
         ck_assert_msg(r == 0, "%s: %s", row->name, e.text);
@@ -172,7 +172,7 @@ static void run_review(struct review_response *ret, const struct row *row, const
 
 static void check_row(const struct row *row, const struct webhook_snapshot *w)
 {
-        struct review_response a = { .tree = nullptr };
+        struct review_response a = {};
         const char *message;
 
         run_review(&a, row, w);
@@ -591,7 +591,7 @@ TEST(warns_about_announcements_only_with_speakers, .rows = ARRAY_LEN(announcemen
 TEST(validates_without_cluster_state, .rows = ARRAY_LEN(pool_rows))
 {
         const struct webhook_snapshot w = { .ns = NS, .lb_class = "" };
-        struct review_response a = { .tree = nullptr };
+        struct review_response a = {};
 
         run_review(&a, &pool_rows[_i], &w);
         if (!pool_rows[_i].denial)
@@ -606,9 +606,9 @@ TEST(denies_deleting_used_bfd_profile)
                 nullptr, 0 };
         CLEANUP(freep) char *text = build_review(&row), *at = nullptr;
         CLEANUP(webhook_review_freep) struct webhook_review *a = nullptr;
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         struct fixture w;
-        struct err e = { 0 };
+        struct err e = {};
 
         bgp_fixture_init(&w);
         at = strstr(text, "\"name\":\"new\"");
@@ -669,7 +669,7 @@ static const struct row existing_overlap_rows[] = {
 
 TEST(handles_existing_overlaps, .rows = ARRAY_LEN(existing_overlap_rows))
 {
-        struct fixture w = { .n = { 0 } };
+        struct fixture w = {};
 
         add(&w, WEBHOOK_POOLS,
                 &(struct object_text){ NS, "old", 10, nullptr, "'addresses':['10.5.0.0/24']", nullptr });
@@ -738,7 +738,7 @@ static void put_services(struct fixture *w)
 
 static char *pool_text(const char *spec)
 {
-        struct buf b = BUF_INIT;
+        struct buf b = {};
 
         if (!spec)
                 return nullptr;
@@ -753,7 +753,7 @@ TEST(warns_about_lost_addresses, .rows = ARRAY_LEN(impact_rows))
         char *old = pool_text(impact_rows[_i].old), *updated = pool_text(impact_rows[_i].updated);
         const struct row row = { impact_rows[_i].name, POOLS, "IPAddressPool", updated ? "UPDATE" : "DELETE",
                 nullptr, updated, old, nullptr, nullptr, 0 };
-        struct review_response a = { .tree = nullptr };
+        struct review_response a = {};
         struct fixture w;
 
         fixture_init(&w);
@@ -800,8 +800,8 @@ TEST(the_warning_for_a_revert_names_reclaim, .rows = ARRAY_LEN(revert_rows))
         const struct row row = { "", POOLS, "IPAddressPool", old ? "UPDATE" : "CREATE", nullptr, updated, old,
                 nullptr, nullptr, 0 };
         const char *warning = revert_rows[_i].warning;
-        struct review_response a = { .tree = nullptr };
-        struct fixture w = { .n = { 0 } };
+        struct review_response a = {};
+        struct fixture w = {};
 
         add(&w, WEBHOOK_SERVICES,
                 &(struct object_text){ "default", "a", 10, nullptr, LB, revert_rows[_i].status });
@@ -868,7 +868,7 @@ static struct row pool_change(const char *old, const char *updated, const char *
 
 TEST(protected_pool_refuses_what_others_warn_about, .rows = ARRAY_LEN(impact_rows))
 {
-        CLEANUP(buf_fini) struct buf old = BUF_INIT, updated = BUF_INIT, denial = BUF_INIT;
+        CLEANUP(buf_fini) struct buf old = {}, updated = {}, denial = {};
         const char *warning = impact_rows[_i].warning;
         struct fixture w;
 
@@ -1035,7 +1035,7 @@ TEST(protection_finds_indirect_losses, .rows = ARRAY_LEN(indirect_loss_rows))
 
 TEST(denial_has_the_whole_command_with_the_longest_names)
 {
-        CLEANUP(buf_fini) struct buf old = BUF_INIT, denial = BUF_INIT;
+        CLEANUP(buf_fini) struct buf old = {}, denial = {};
         struct fixture w = {};
 
         for (int i = 0; i < 12; i++) {
@@ -1089,8 +1089,8 @@ TEST(warning_names_only_oldest_services)
 {
         const struct row row = { "", POOLS, "IPAddressPool", "DELETE", nullptr, nullptr, ADDR("10.0.0.0/24"),
                 nullptr, nullptr, 0 };
-        struct review_response a = { .tree = nullptr };
-        struct fixture w = { .n = { 0 } };
+        struct review_response a = {};
+        struct fixture w = {};
 
         for (int i = 0; i < 12; i++) {
                 char name[96], ingress[96];
@@ -1186,7 +1186,7 @@ TEST(reports_required_kinds)
                         rows[i].old, nullptr, nullptr, 0 };
                 CLEANUP(freep) char *text = build_review(&row);
                 CLEANUP(webhook_review_freep) struct webhook_review *a = nullptr;
-                struct err e = { 0 };
+                struct err e = {};
 
                 ck_assert_int_eq(webhook_review_new(&a, POOLS, text, strlen(text), &e), 0);
                 ck_assert_msg(webhook_review_required_kinds(a) == (rows[i].want | 1u << WEBHOOK_CONFSTATES),
@@ -1215,10 +1215,10 @@ TEST(detects_admitted_pool_changes)
                 const struct row row = { "", POOLS, "IPAddressPool", rows[i].op, nullptr, rows[i].object,
                         rows[i].old, nullptr, nullptr, 0 };
                 CLEANUP(freep) char *text = build_review(&row);
-                CLEANUP(buf_fini) struct buf all = BUF_INIT, out = BUF_INIT;
+                CLEANUP(buf_fini) struct buf all = {}, out = {};
                 CLEANUP(webhook_review_freep) struct webhook_review *a = nullptr;
                 char *at = strstr(text, "\"uid\"");
-                struct err e = { 0 };
+                struct err e = {};
 
                 buf_add(&all, text, (size_t)(at - text));
                 buf_adds(&all, rows[i].extra);
@@ -1261,7 +1261,7 @@ TEST(rejects_malformed_reviews, .rows = ARRAY_LEN(malformed_rows))
 {
         CLEANUP(freep) char *text = strdup(malformed_rows[_i].body);
         struct webhook_review *a = nullptr;
-        struct err e = { 0 };
+        struct err e = {};
 
         to_json_quotes(text);
         ck_assert_int_eq(webhook_review_new(&a, malformed_rows[_i].path, text, strlen(text), &e),
@@ -1274,7 +1274,7 @@ TEST(rejects_oversized_reviews)
 {
         CLEANUP(freep) char *text = malloc(WEBHOOK_BODY_MAX + 2);
         struct webhook_review *a = nullptr;
-        struct err e = { 0 };
+        struct err e = {};
 
         ck_assert_ptr_nonnull(text);
         memset(text, ' ', WEBHOOK_BODY_MAX + 1);
@@ -1292,7 +1292,7 @@ TEST(rejects_oversized_reviews)
 TEST(rejects_truncated_reviews)
 {
         CLEANUP(freep) char *text = build_review(&pool_rows[0]);
-        struct err e = { 0 };
+        struct err e = {};
 
         for (size_t len = 0; len < strlen(text); len++) {
                 struct webhook_review *a = nullptr;

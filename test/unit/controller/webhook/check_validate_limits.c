@@ -61,12 +61,12 @@ static struct object *decoded(struct buf *b, object_decode_fn decode)
 
 TEST(large_pool_review_is_not_quadratic)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT, out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {}, out = {};
         struct object **v = calloc(2 * N + 2, sizeof(*v)), **services = v + 2, **namespaces = services + N;
         struct webhook_snapshot w = { .ns = "lb", .lb_class = "" };
         struct webhook_review *a;
         double start;
-        struct err e = { 0 };
+        struct err e = {};
 
         for (int i = 0; i < 2; i++) {
                 add_pool(&b, 10 + i, ENTRIES);
@@ -122,8 +122,8 @@ static const struct {
 
 TEST(conversion_is_limited, .rows = ARRAY_LEN(conversions))
 {
-        CLEANUP(buf_fini) struct buf in = BUF_INIT, out = BUF_INIT;
-        struct err e = { 0 };
+        CLEANUP(buf_fini) struct buf in = {}, out = {};
+        struct err e = {};
 
         buf_adds(&in,
                 "{\"apiVersion\":\"apiextensions.k8s.io/v1\",\"kind\":\"ConversionReview\",\"request\":"

@@ -52,7 +52,7 @@ struct fixture {
 
 static void fixture_init(struct fixture *r)
 {
-        *r = (struct fixture){ .n_closed = 0 };
+        *r = (struct fixture){};
         log_set_fd(open("/dev/null", O_WRONLY));
         ck_assert_int_eq(uv_loop_init(&r->loop), 0);
         r->reg = metrics_new();
@@ -71,7 +71,7 @@ static void fixture_init(struct fixture *r)
 
 static void put_secret(struct fixture *r, const struct cert_set *s)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         cert_objects_secret_body(&b, NS, "cert", nullptr, s);
         fake_cluster_put(r->api, "secrets", buf_str(&b));
@@ -122,7 +122,7 @@ static void fixture_fini(struct fixture *r)
 static bool is_ready(void *ctx)
 {
         struct fixture *r = ctx;
-        CLEANUP(buf_fini) struct buf reason = BUF_INIT;
+        CLEANUP(buf_fini) struct buf reason = {};
         bool ready = webhook_server_is_ready(r->w, &reason);
 
         ck_assert_int_eq(ready, reason.len == 0);
@@ -160,7 +160,7 @@ static void set_fault(struct fixture *r, const char *method, const char *resourc
  * response. */
 static void send_post(struct tcp_client *c, const char *path, const char *text)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         size_t head;
 
         buf_addf(&b, "POST %s HTTP/1.1\r\nHost: x\r\nContent-Length: %zu\r\n\r\n", path, strlen(text));
@@ -348,7 +348,7 @@ static void wait_renewed(struct fixture *r)
  * 2). */
 TEST(replaces_invalid_certificates, .rows = 3)
 {
-        CLEANUP(cert_set_fini) struct cert_set old = CERT_SET_INIT;
+        CLEANUP(cert_set_fini) struct cert_set old = {};
         struct cert_params past = {
                 .dns = DNS, .now_s = (int64_t)time(nullptr) - 2 * LIFETIME_S, .lifetime_s = LIFETIME_S
         };
@@ -401,7 +401,7 @@ static bool bundle_is_new(void *ctx)
  * load the bundle. */
 TEST(rotates_ca_without_downtime)
 {
-        CLEANUP(cert_set_fini) struct cert_set next = CERT_SET_INIT;
+        CLEANUP(cert_set_fini) struct cert_set next = {};
         struct cert_params t = { .dns = DNS, .now_s = (int64_t)time(nullptr), .lifetime_s = LIFETIME_S };
         CLEANUP(freep) char *first = nullptr, *then = nullptr, *before = nullptr;
         struct fixture r;
@@ -505,7 +505,7 @@ TEST(serves_without_webhook_configuration, .rows = 3)
 static bool reports_missing_file(void *ctx)
 {
         struct fixture *r = ctx;
-        CLEANUP(buf_fini) struct buf reason = BUF_INIT;
+        CLEANUP(buf_fini) struct buf reason = {};
 
         return !webhook_server_is_ready(r->w, &reason) && strstr(buf_str(&reason), "tls.crt: No such file");
 }
@@ -557,7 +557,7 @@ TEST(expired_cert_file_is_logged_and_reloaded)
         const struct cert_params past = {
                 .dns = DNS, .now_s = (int64_t)time(nullptr) - 2 * LIFETIME_S, .lifetime_s = LIFETIME_S
         };
-        CLEANUP(cert_set_fini) struct cert_set old = CERT_SET_INIT;
+        CLEANUP(cert_set_fini) struct cert_set old = {};
         char dir[] = "/tmp/check_webhook.XXXXXX", logged[4096] = "";
         FILE *log = tmpfile();
         struct fixture r;

@@ -135,7 +135,7 @@ static void setup(void)
                 on_successor, nullptr };
         struct control_announcer announcers[2] = { [1] = { &ops, &f } };
 
-        f = (struct fixture){ .calls = BUF_INIT };
+        f = (struct fixture){};
         ck_assert_int_eq(log_set_level("none"), 0);
         ck_assert_int_eq(uv_loop_init(&f.loop), 0);
         f.reg = metrics_new();
@@ -199,7 +199,7 @@ static const char *const configured[] = { "/apis/metallb.io/v1beta1/namespaces/l
 /* Writes an object that both kinds accept, and returns how often the configuration is then checked. */
 static unsigned count_checks(const char *collection, const char *metadata, unsigned assigned)
 {
-        CLEANUP(buf_fini) struct buf json = BUF_INIT;
+        CLEANUP(buf_fini) struct buf json = {};
 
         buf_addf(&json,
                 "{\"metadata\":{\"name\":\"x\",\"namespace\":\"lb\",\"uid\":\"u\",%s},"

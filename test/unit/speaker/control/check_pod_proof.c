@@ -32,7 +32,7 @@ static void decoded_fini(struct decoded *d)
 static struct decoded decode(const char *first, const char *second)
 {
         const char *const texts[] = { first, second, nullptr };
-        struct decoded d = { .n = 0 };
+        struct decoded d = {};
 
         for (; texts[d.n]; d.n++) {
                 d.objects[d.n] = object_from(pod_decode, "%s", texts[d.n]);

@@ -62,7 +62,7 @@ static void on_closed(void *ctx)
 static void fixture_load(struct fixture *f)
 {
         const struct dataplane_conf conf = { .exclude_file = "", .node = "n1", .on_event = on_event };
-        struct err e = { 0 };
+        struct err e = {};
 
         *f = (struct fixture){ .dir = "/tmp/check_key_rotation.XXXXXX" };
         ck_assert(lan_new());

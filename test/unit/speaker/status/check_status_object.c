@@ -24,17 +24,17 @@ static const struct {
         const char *interfaces[4];
         bool has_status, is_sorted;
 } statuses[] = {
-        { "{\"metadata\":{\"name\":\"l2-x\"}}", { nullptr }, false, true },
-        { "{\"metadata\":{\"name\":\"l2-x\"},\"status\":{}}", { nullptr }, false, true },
-        { NAMED "}}", { nullptr }, true, true },
-        { NAMED ",\"interfaces\":[]}}", { nullptr }, true, true },
+        { "{\"metadata\":{\"name\":\"l2-x\"}}", {}, false, true },
+        { "{\"metadata\":{\"name\":\"l2-x\"},\"status\":{}}", {}, false, true },
+        { NAMED "}}", {}, true, true },
+        { NAMED ",\"interfaces\":[]}}", {}, true, true },
         { NAMED ",\"interfaces\":[{\"name\":\"eth0\"},{\"name\":\"eth1\"}]}}", { "eth0", "eth1" }, true,
                 true },
         { NAMED ",\"interfaces\":[{\"name\":\"eth1\"},{\"name\":\"eth0\"}]}}", { "eth0", "eth1" }, true,
                 false },
         { NAMED ",\"interfaces\":[{\"name\":\"eth0\"},{\"name\":\"eth0\"}]}}", { "eth0", "eth0" }, true,
                 false },
-        { NAMED ",\"interfaces\":\"eth0\"}}", { nullptr }, true, true },
+        { NAMED ",\"interfaces\":\"eth0\"}}", {}, true, true },
 };
 
 TEST(reads_a_status, .rows = ARRAY_LEN(statuses))
@@ -90,7 +90,7 @@ TEST(reads_owners)
 
         for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
                 CLEANUP(object_freep) struct object *o = nullptr;
-                CLEANUP(buf_fini) struct buf b = BUF_INIT;
+                CLEANUP(buf_fini) struct buf b = {};
 
                 buf_addf(&b, "{\"metadata\":{\"name\":\"x\",\"ownerReferences\":%s}}", cases[i].owners);
                 ck_assert(decode(&o, buf_str(&b))->owner_hash ==
@@ -108,7 +108,7 @@ TEST(request_bodies_round_trip)
                 ip_pair_parse("::1", 3), names, 2 };
         CLEANUP(json_deletep) cJSON *body = nullptr;
         CLEANUP(object_freep) struct object *o = nullptr;
-        CLEANUP(buf_fini) struct buf b = BUF_INIT, status = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {}, status = {};
         const struct status_object *s;
         char value[LABEL_VALUE_MAX];
 
@@ -143,7 +143,7 @@ TEST(no_interfaces_removes_the_list)
 {
         const struct status_object_desired desired = { &l2status_kind, "n1", "a", "b", 1,
                 ip_pair_parse("::1", 3), nullptr, 0 };
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         status_object_status_patch(&b, &desired);
         ck_assert_str_eq(buf_str(&b),

@@ -29,7 +29,7 @@ static const struct {
 TEST(parses_stored_messages, .rows = ARRAY_LEN(rows))
 {
         struct condition_ips l = condition_ips_parse(rows[_i].message);
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
         char text[IP_TEXT_MAX];
 
         for (size_t i = 0; i < l.n; i++)

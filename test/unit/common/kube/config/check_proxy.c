@@ -17,7 +17,7 @@ static const struct {
         char *env[4];
         const char *url, *source;
 } choices[] = {
-        { true, "api", nullptr, { nullptr }, "", nullptr },
+        { true, "api", nullptr, {}, "", nullptr },
         { true, "api", nullptr, { ENV("HTTPS_PROXY=" P) }, P, "HTTPS_PROXY" },
         { true, "api", nullptr, { ENV("https_proxy=x"), ENV("HTTPS_PROXY=" P) }, P, "HTTPS_PROXY" },
         { true, "api", nullptr, { ENV("HTTPS_PROXY="), ENV("https_proxy=" P) }, P, "https_proxy" },
@@ -32,7 +32,7 @@ static const struct {
                 nullptr },
         { true, "api", nullptr, { ENV("HTTPS_PROXY=ftp://unused"), ENV("NO_PROXY=api") }, "", nullptr },
         { true, "api", P, { ENV("HTTPS_PROXY=x"), ENV("NO_PROXY=*") }, P, "proxy-url" },
-        { true, "127.0.0.1", P, { nullptr }, P, "proxy-url" },
+        { true, "127.0.0.1", P, {}, P, "proxy-url" },
 };
 
 TEST(source_is_chosen, .rows = ARRAY_LEN(choices))
@@ -130,7 +130,7 @@ TEST(url_is_parsed, .rows = ARRAY_LEN(urls))
 {
         const struct proxy_query q = { "api", "443", true, urls[_i].text, nullptr };
         CLEANUP(freep) char *userinfo = nullptr;
-        struct err e = { 0 };
+        struct err e = {};
         struct proxy p;
 
         ck_assert_int_eq(proxy_select(&p, &q, &e), urls[_i].url ? 0 : -EINVAL);

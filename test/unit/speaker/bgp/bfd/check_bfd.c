@@ -112,7 +112,7 @@ static void setup(void)
 {
         router_link_setup();
         settings = (struct bfd_settings){ 300, 300, 50, .detect_multiplier = 3, .minimum_ttl = 254 };
-        target = (struct bfd_target){ 0 };
+        target = (struct bfd_target){};
         changes = failures = 0;
         router.fd = -1;
         start_router("192.0.2.2", "192.0.2.1");

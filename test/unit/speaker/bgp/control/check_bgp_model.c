@@ -387,7 +387,7 @@ TEST(speaker_announces_what_metallb_does)
 /* The page is wrapped, so each run of white space counts as one space. */
 TEST(exception_is_a_documented_difference, .rows = ARRAY_LEN(exceptions))
 {
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(buf_fini) struct buf text = {};
         FILE *page = fopen("docs/differences.md", "re");
         char word[256];
 

@@ -63,7 +63,7 @@ static void set_entry(cJSON *state, const char *key, const char *value)
 
 static void add_path(cJSON *state, const char *node, const struct subject_route *route)
 {
-        CLEANUP(buf_fini) struct buf value = BUF_INIT;
+        CLEANUP(buf_fini) struct buf value = {};
         char key[128], ip[IP_TEXT_MAX];
 
         if (strcmp(route->peer, "third") == 0)

@@ -249,7 +249,7 @@ TEST(silent_router_is_excused_once_a_new_speaker_has_served_another)
 
 static void put_lost_session(const char *node, bool expects, long long since_s)
 {
-        CLEANUP(buf_fini) struct buf report = BUF_INIT;
+        CLEANUP(buf_fini) struct buf report = {};
 
         buf_addf(&report,
                 "{\\'v\\':5,\\'bgp\\':{\\'mode\\':\\'frr\\',\\'expects\\':%s,"

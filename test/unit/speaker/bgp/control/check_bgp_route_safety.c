@@ -93,7 +93,7 @@ static void on_send(
 
 static void end_lost_sessions(void)
 {
-        bool has_session[N] = { false };
+        bool has_session[N] = {};
 
         for (size_t i = 0; i < f.routes.node.n_peers; i++)
                 has_session[f.routes.node.peers[i]->active->name[0] - '0'] = true;
@@ -167,7 +167,7 @@ static void put(enum bgpconf_kind kind, unsigned i, const char *spec)
 
 static void put_adv(unsigned i, bool is_broken)
 {
-        CLEANUP(buf_fini) struct buf spec = BUF_INIT;
+        CLEANUP(buf_fini) struct buf spec = {};
         struct adv_model *a = &f.advs[i];
         const char *separator = "";
 
@@ -193,7 +193,7 @@ static void put_adv(unsigned i, bool is_broken)
 
 static void edit(enum bgpconf_kind kind, unsigned i, bool is_broken)
 {
-        CLEANUP(buf_fini) struct buf spec = BUF_INIT;
+        CLEANUP(buf_fini) struct buf spec = {};
 
         if (kind == BGPCONF_ADVS) {
                 put_adv(i, is_broken);

@@ -16,7 +16,7 @@
 
 static struct object *decode(int (*decoder)(struct object **, const cJSON *), const char *spec)
 {
-        CLEANUP(buf_fini) struct buf yaml = BUF_INIT;
+        CLEANUP(buf_fini) struct buf yaml = {};
         CLEANUP(json_deletep) cJSON *json = nullptr;
         struct object *o = nullptr;
 
@@ -46,7 +46,7 @@ static unsigned hold_time_s(const char *spec, enum bgp_mode mode)
 {
         const struct bgp_settings s = settings_of(spec, mode);
 
-        return bgp_policy_open(&s, &(struct bgp_link){ 0 }, &(struct bgp_history){ 0 }).hold_time_s;
+        return bgp_policy_open(&s, &(struct bgp_link){}, &(struct bgp_history){}).hold_time_s;
 }
 
 static void describe_hold_time(struct buf *b)
@@ -81,8 +81,7 @@ static unsigned local_pref(enum bgp_mode mode)
 {
         const struct bgp_settings s = settings_of(PEER, mode);
 
-        return bgp_policy_path(&s, &(struct bgp_negotiated){ 0 }, &(struct bgp_next_hop){ 0 })
-                .default_local_pref;
+        return bgp_policy_path(&s, &(struct bgp_negotiated){}, &(struct bgp_next_hop){}).default_local_pref;
 }
 
 static void describe_local_pref(struct buf *b)
@@ -128,7 +127,7 @@ static const struct {
 /* Returns the length of a description without the sentence that its row compares. */
 static size_t compare(const char *field, const char *description, size_t *n_compared)
 {
-        CLEANUP(buf_fini) struct buf want = BUF_INIT;
+        CLEANUP(buf_fini) struct buf want = {};
         const size_t len = strlen(description);
 
         for (size_t i = 0; i < ARRAY_LEN(defaults); i++) {
@@ -149,7 +148,7 @@ static void check_descriptions(const cJSON *json, const regex_t *states_a_defaul
         const cJSON *child;
 
         if (description) {
-                CLEANUP(buf_fini) struct buf rest = BUF_INIT;
+                CLEANUP(buf_fini) struct buf rest = {};
 
                 buf_add(&rest, description,
                         compare(json->string ? json->string : "", description, n_compared));
@@ -164,7 +163,7 @@ static void check_descriptions(const cJSON *json, const regex_t *states_a_defaul
 TEST(descriptions_state_the_defaults_of_the_code)
 {
         CLEANUP(json_deletep) cJSON *manifests = files_read_manifests();
-        size_t n_compared[ARRAY_LEN(defaults)] = { 0 };
+        size_t n_compared[ARRAY_LEN(defaults)] = {};
         regex_t states_a_default;
 
         ck_assert_int_eq(

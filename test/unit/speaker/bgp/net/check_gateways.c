@@ -21,7 +21,7 @@ static void setup(void)
         lan_ip("link add d0 up type veth peer name d1");
         lan_ip("address add 192.0.2.9/24 dev a0");
         lan_ip("address add 198.51.100.9/24 dev d0");
-        g = (struct gateways){ 0 };
+        g = (struct gateways){};
         peer = (struct bgppeer){ .address_from.origin = BGPPEER_FROM_GATEWAY4, .interface = "" };
         now = 1000;
 }
@@ -100,7 +100,7 @@ TEST(further_next_hop_changes_no_gateway_but_needs_a_peer)
 {
         const struct bgppeer other = { .address = literal_ip("192.0.2.1"), .interface = "" };
         const struct bgpconf_entry *peers[] = { &entry, &(struct bgpconf_entry){ .active = &other.meta } };
-        struct err warning = { 0 };
+        struct err warning = {};
 
         lan_ip("route add default via 192.0.2.2");
         ck_assert(read_again());

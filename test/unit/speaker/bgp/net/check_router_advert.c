@@ -48,7 +48,7 @@ TEST(another_node_does_not_replace_the_router)
 {
         const struct datagram router = message("fe80::1", 255, HEADER);
         struct datagram node = message("fe80::2", 255, HEADER);
-        struct router_choice c = { 0 };
+        struct router_choice c = {};
 
         ck_assert_uint_eq(router_advert_build(node.bytes, nullptr), node.len);
         router_choice_update(&c, &node, 0);

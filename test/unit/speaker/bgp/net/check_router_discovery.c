@@ -76,7 +76,7 @@ static void expect_router(void)
 
 static void expect_problem(const char *part)
 {
-        struct err e = { 0 };
+        struct err e = {};
         struct ip ip;
 
         ck_assert_int_eq(router_discovery_get(discovery, &ip, &e), ERR_MISSING);
@@ -95,7 +95,7 @@ TEST(solicits_three_times_and_keeps_advertising)
 {
         expect_sent(1, 1);
         advertise(1);
-        ck_assert_int_eq(router_discovery_get(discovery, &(struct ip){ 0 }, nullptr), -EINPROGRESS);
+        ck_assert_int_eq(router_discovery_get(discovery, &(struct ip){}, nullptr), -EINPROGRESS);
         retry_for(14);
         expect_sent(1, 2);
         expect_problem("no router advertisement has arrived on a0");

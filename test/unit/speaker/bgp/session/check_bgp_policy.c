@@ -8,7 +8,7 @@
 #include "test/lib/unit.h"
 
 /* clang-format off */
-#define NONE       { IP_NONE, { 0 } }
+#define NONE       { IP_NONE, {} }
 #define V4         { IP_V4, { 192, 0, 2, 9 } }
 #define V6         { IP_V6, { 0xfd, [15] = 9 } }
 #define LINK_LOCAL { IP_V6, { 0xfe, 0x80, [15] = 9 } }
@@ -96,9 +96,9 @@ TEST(follows_the_mode_and_the_overrides)
 {
         struct bgp_settings s = { EBGP, .router_id = V6, .vrf = "red" };
         const struct bgp_link link = { .default_router_id = 7 };
-        const struct bgp_negotiated n = { 0 };
-        const struct bgp_history history = { 0 };
-        const struct bgp_next_hop next_hop = { 0 };
+        const struct bgp_negotiated n = {};
+        const struct bgp_history history = {};
+        const struct bgp_next_hop next_hop = {};
         struct bgp_path path = bgp_policy_path(&s, &n, &next_hop);
 
         ck_assert(path.asn == 1 && !path.has_med && path.default_local_pref == 0);
@@ -117,7 +117,7 @@ TEST(follows_the_mode_and_the_overrides)
 TEST(offers_graceful_restart, .rows = 3)
 {
         const struct bgp_settings s = { .restart = _i, .restart_time_s = 15 };
-        struct bgp_open open = bgp_policy_open(&s, &(struct bgp_link){ 0 }, &(struct bgp_history){ 0 });
+        struct bgp_open open = bgp_policy_open(&s, &(struct bgp_link){}, &(struct bgp_history){});
 
         ck_assert_int_eq(open.capabilities.graceful_restart, _i != BGP_RESTART_OFF);
         ck_assert_uint_eq(open.capabilities.restart_time_s, 15);
@@ -168,7 +168,7 @@ static const struct {
 TEST(chooses_next_hops, .rows = ARRAY_LEN(next_hops))
 {
         const struct bgp_link *link = &next_hops[_i].link;
-        struct bgp_open sent = bgp_policy_open(&next_hops[_i].settings, link, &(struct bgp_history){ 0 });
+        struct bgp_open sent = bgp_policy_open(&next_hops[_i].settings, link, &(struct bgp_history){});
         struct bgp_open received = { .capabilities.extended_next_hop = next_hops[_i].router_has_rfc8950 };
         struct bgp_negotiated n = bgp_policy_negotiate(&sent, &received);
         struct bgp_next_hop ipv4 = bgp_policy_next_hop(link, &n, BGP_AFI_IPV4);
@@ -260,7 +260,7 @@ TEST(gives_only_the_advice_that_applies)
         ck_assert(strstr(bgp_failure_lost(-ECONNRESET).text, err_name(-ECONNRESET)));
         ck_assert(strstr(
                 bgp_failure_closed_at_once(&(struct bgp_settings){ .has_bfd = true }, &local).text, "BFD"));
-        ck_assert(!strstr(bgp_failure_closed_at_once(&(struct bgp_settings){ 0 }, &local).text, "BFD"));
+        ck_assert(!strstr(bgp_failure_closed_at_once(&(struct bgp_settings){}, &local).text, "BFD"));
         ck_assert(strstr(bgp_failure_unsent(BGP_AFI_IPV4, true).text, "RFC 8950"));
         ck_assert(!strstr(bgp_failure_unsent(BGP_AFI_IPV6, true).text, "RFC 8950"));
 }
@@ -268,8 +268,8 @@ TEST(gives_only_the_advice_that_applies)
 TEST(needs_capabilities_for_ipv6)
 {
         const struct bgp_history refused = { .capabilities_refused = true };
-        const struct bgp_open open = bgp_policy_open(
-                &(struct bgp_settings){ .interface = "a" }, &(struct bgp_link){ 0 }, &refused);
+        const struct bgp_open open =
+                bgp_policy_open(&(struct bgp_settings){ .interface = "a" }, &(struct bgp_link){}, &refused);
 
         ck_assert_uint_eq(open.capabilities.families, BGP_AFI_IPV4 | BGP_AFI_IPV6);
 }

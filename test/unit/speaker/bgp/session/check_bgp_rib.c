@@ -12,7 +12,7 @@ static struct bgp_trace trace;
 
 static void setup(void)
 {
-        trace = (struct bgp_trace){ 0 };
+        trace = (struct bgp_trace){};
         bgp_rib_advertise(&rib, BGP_AFI_IPV4, true);
 }
 
@@ -40,7 +40,7 @@ static void set_many(unsigned first, unsigned n, const struct bgp_attributes *at
 
 static const char *sent(void)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         struct bgp_path path = { .asn = 1 };
         unsigned afi;
 
@@ -80,7 +80,7 @@ TEST(groups_routes_by_family_and_attributes)
 TEST(sends_a_route_again_only_if_an_attribute_changes)
 {
         static const uint32_t a[] = { 1, 2, 3 }, b[] = { 1, 2, 4 };
-        static const struct bgp_attributes steps[] = { { 0 }, { .local_pref = 1 },
+        static const struct bgp_attributes steps[] = { {}, { .local_pref = 1 },
                 { .local_pref = 1, .weight = 1 }, { 1, 1, 0, false, a, 2, nullptr, 0 },
                 { 1, 1, 0, false, a, 3, nullptr, 0 }, { 1, 1, 0, false, b, 3, nullptr, 0 },
                 { 1, 1, 0, false, b, 3, a, 1 }, { 1, 1, 0, false, b, 3, b, 1 },
@@ -164,7 +164,7 @@ TEST(packs_10000_routes_into_13_updates, .timeout_s = 60)
 TEST(merges_newer_changes_over_older_ones)
 {
         struct ip_prefix a = bgp_test_host_route(1), b = bgp_test_host_route(2);
-        struct bgp_table table = { 0 }, newer = { 0 };
+        struct bgp_table table = {}, newer = {};
 
         bgp_table_assign(&newer, bgp_table_get(&newer, &a), &plain);
         bgp_table_assign(&newer, bgp_table_get(&newer, &b), &preferred);

@@ -29,7 +29,7 @@ static void setup(void)
         node = (struct bgp_link){ .local = literal_ip("192.0.2.9"),
                 .other_family = literal_ip("fd00::9"),
                 .default_router_id = 9 };
-        trace = (struct bgp_trace){ 0 };
+        trace = (struct bgp_trace){};
         now = 1000000;
 }
 
@@ -49,7 +49,7 @@ static const struct bgp_session_status *status(void)
 
 static const char *sent(void)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
 
         bgp_session_output(s, &out, now);
         buf_reset(&trace.text);
@@ -78,7 +78,7 @@ static uint64_t tick(void)
 
 static void receive_open(void)
 {
-        CLEANUP(buf_fini) struct buf data = BUF_INIT;
+        CLEANUP(buf_fini) struct buf data = {};
 
         bgp_open_encode(&data, &router);
         bgp_session_receive(s, (const uint8_t *)data.p, data.len, now);
@@ -106,7 +106,7 @@ static void reach(enum bgp_fsm_state goal)
 
 static void announce(struct ip_prefix prefix)
 {
-        bgp_session_set_route(s, &prefix, &(struct bgp_attributes){ 0 });
+        bgp_session_set_route(s, &prefix, &(struct bgp_attributes){});
 }
 
 static void establish_with_both_families(void)
@@ -201,7 +201,7 @@ TEST(answers_refresh_requests_once_and_only_for_its_families)
 TEST(names_a_family_that_the_router_lacks)
 {
         settings.dual_stack = true;
-        router.capabilities = (struct bgp_capabilities){ 0 };
+        router.capabilities = (struct bgp_capabilities){};
         reach(BGP_FSM_ESTABLISHED);
         ck_assert(status()->unsent.kind == BGP_FAILURE_NONE && status()->restart_time_s == 0);
         establish_with_both_families();
@@ -212,7 +212,7 @@ TEST(names_a_family_that_the_router_lacks)
 
 static const char *change_address(struct ip *address, const char *text)
 {
-        *address = text ? literal_ip(text) : (struct ip){ 0 };
+        *address = text ? literal_ip(text) : (struct ip){};
         bgp_session_set_link(s, &node);
         return sent();
 }
@@ -220,7 +220,7 @@ static const char *change_address(struct ip *address, const char *text)
 TEST(follows_the_next_hop_of_the_second_family)
 {
         settings.dual_stack = true;
-        node.other_family = (struct ip){ 0 };
+        node.other_family = (struct ip){};
         establish_with_both_families();
         bgp_session_set_complete(s);
         ck_assert_str_eq(sent(), "+10.0.0.0/8 EOR4 EOR6");

@@ -46,7 +46,7 @@ static void inject(struct run *r)
                 0x0607 };
         const enum fault fault =
                 rng_below(&r->rng, 10) > 0 ? r->favorite : (enum fault)rng_below(&r->rng, N_FAULTS);
-        struct buf data = BUF_INIT;
+        struct buf data = {};
 
         switch (fault) {
         case NOTIFY:
@@ -84,7 +84,7 @@ static void step(struct run *r)
 {
         const enum bgp_fsm_state state = bgp_session_state(r->s);
         const struct bgp_open open = bgp_test_router_open();
-        struct buf data = BUF_INIT;
+        struct buf data = {};
 
         bgp_session_output(r->s, &data, r->now);
         buf_fini(&data);

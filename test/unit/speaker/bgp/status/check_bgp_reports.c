@@ -94,7 +94,7 @@ TEST(too_many_communities_are_reported)
 {
         put_announcement();
         for (unsigned adv = 0; adv < 5; adv++) {
-                CLEANUP(buf_fini) struct buf list = BUF_INIT;
+                CLEANUP(buf_fini) struct buf list = {};
 
                 for (unsigned i = 0; i < 60; i++)
                         buf_addf(&list, "%s'%u:%u'", i > 0 ? "," : "", adv + 1, i);

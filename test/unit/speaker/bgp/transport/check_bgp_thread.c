@@ -145,7 +145,7 @@ static void establish(struct router *r)
 {
         struct bgp_open open = bgp_test_router_open();
         uint32_t before = r->status.times_established;
-        struct buf data = BUF_INIT;
+        struct buf data = {};
 
         accept_next(r);
         bgp_open_encode(&data, &open);
@@ -228,7 +228,7 @@ TEST(resets_only_the_peer_that_changed)
 
 TEST(delivers_a_cease_behind_unsent_updates_and_despite_input)
 {
-        struct buf data = BUF_INIT;
+        struct buf data = {};
 
         establish(a);
         for (unsigned i = 0; i < 20000; i++)
@@ -311,7 +311,7 @@ TEST(reads_a_notification_that_a_reset_follows)
 {
         struct bgp_error cease = bgp_error_shutdown("maintenance");
         const struct linger reset = { .l_onoff = 1 };
-        struct buf data = BUF_INIT;
+        struct buf data = {};
 
         accept_next(a);
         ck_assert_int_eq(setsockopt(a->fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset)), 0);

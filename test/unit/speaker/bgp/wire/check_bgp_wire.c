@@ -17,7 +17,7 @@ static void teardown(void)
 {
         free(TAKE(input));
         buf_fini(&out);
-        error = (struct bgp_error){ 0 };
+        error = (struct bgp_error){};
 }
 
 static struct bgp_reader reader(const char *hex)
@@ -62,7 +62,7 @@ static const struct {
 TEST(checks_the_header, .rows = ARRAY_LEN(headers))
 {
         struct bgp_reader r = reader(headers[_i].hex);
-        struct bgp_framer framer = { 0 };
+        struct bgp_framer framer = {};
         struct bgp_message m;
 
         ck_assert_int_eq(bgp_framer_next(&framer, &r, &m, &error), headers[_i].result);
@@ -74,7 +74,7 @@ TEST(finds_messages_in_reads_of_any_size, .first_row = 1, .rows = 45)
 {
         struct bgp_reader r =
                 reader(BGP_MARKER "0017 02 00000000" BGP_MARKER "0013 04" BGP_MARKER "0015 03 0602");
-        struct bgp_trace trace = { 0 };
+        struct bgp_trace trace = {};
 
         for (size_t at = 0; at < r.len; at += (size_t)_i)
                 bgp_trace_add(&trace, r.p + at, MIN((size_t)_i, r.len - at));
@@ -86,7 +86,7 @@ static const struct {
         struct bgp_open open;
         const char *hex;
 } sent_opens[] = {
-        { { 65535, 9, 1, { 0 } }, "04 ffff 0009 00000001 00" },
+        { { 65535, 9, 1, {} }, "04 ffff 0009 00000001 00" },
         { { 65536, 0, 1, { .four_octet_as = true } }, "04 5ba0 0000 00000001 08 0206 4104 00010000" },
         { { 1, 9, 1, { .families = BGP_AFI_IPV6, .graceful_restart = true, .restart_time_s = 120 } },
                 "04 0001 0009 00000001 10 020e 0104 00020001 4006 0078 00020180" },
@@ -108,7 +108,7 @@ static const struct {
         uint32_t asn;
         struct bgp_capabilities want;
 } valid_opens[] = {
-        { "no parameters", FIXED "00", 7, { 0 } },
+        { "no parameters", FIXED "00", 7, {} },
         { "unknown capability", FIXED "07 0205 4901aa 0200", 7, { .route_refresh = true } },
         { "two parameters", FIXED "10 0206 010400010001 0206 010400020001", 7,
                 { .multiprotocol = true, .families = 3 } },
@@ -117,7 +117,7 @@ static const struct {
         { "restart without families", FIXED "06 0204 4002c078", 7, { .graceful_restart = true } },
         { "empty restart", FIXED "04 0202 4000", 7, { .graceful_restart = true } },
         { "next hops", FIXED "10 020e 050c 000100800002 000100010002", 7, { .extended_next_hop = true } },
-        { "other next hops", FIXED "10 020e 050c 000100800002 000100010001", 7, { 0 } },
+        { "other next hops", FIXED "10 020e 050c 000100800002 000100010001", 7, {} },
 };
 
 TEST(decodes_an_open, .rows = ARRAY_LEN(valid_opens))
@@ -184,9 +184,9 @@ static const struct {
 } announcements[] = {
         { "eBGP has no LOCAL_PREF", "10.0.0.1/32", { 65536, .four_octet_as = true, VIA_V4 },
                 { .local_pref = 5 }, "0000 0014" ORIGIN "400206 020100010000" NEXT_HOP "200a000001" },
-        { "two-octet router", "10.128.0.0/9", { 65535, VIA_V4 }, { 0 },
+        { "two-octet router", "10.128.0.0/9", { 65535, VIA_V4 }, {},
                 "0000 0012" ORIGIN "400204 0201ffff" NEXT_HOP "090a80" },
-        { "AS4_PATH", "10.0.0.0/8", { 65536, VIA_V4 }, { 0 },
+        { "AS4_PATH", "10.0.0.0/8", { 65536, VIA_V4 }, {},
                 "0000 001b" ORIGIN "400204 02015ba0" NEXT_HOP "c01106 020100010000 080a" },
         { "prepended", "10.0.0.0/8", { 65536, .four_octet_as = true, VIA_V4 }, { .prepends = 1 },
                 "0000 0018" ORIGIN "40020a 0202 00010000 00010000" NEXT_HOP "080a" },
@@ -206,17 +206,17 @@ static const struct {
         { "last resort over iBGP", "10.0.0.0/8", { 1, true, .default_local_pref = 100, VIA_V4 },
                 { .local_pref = 200, .is_last_resort = true },
                 "0000 001c" ORIGIN "400200" NEXT_HOP "800404000003e8 40050400000000 080a" },
-        { "native iBGP", "10.0.0.0/8", { 65536, .is_internal = true, VIA_V4 }, { 0 },
+        { "native iBGP", "10.0.0.0/8", { 65536, .is_internal = true, VIA_V4 }, {},
                 "0000 0015" ORIGIN "400200" NEXT_HOP "40050400000000 080a" },
-        { "FRR's iBGP", "10.0.0.0/8", { 1, true, .has_med = true, .default_local_pref = 100, VIA_V4 }, { 0 },
+        { "FRR's iBGP", "10.0.0.0/8", { 1, true, .has_med = true, .default_local_pref = 100, VIA_V4 }, {},
                 "0000 001c" ORIGIN "400200" NEXT_HOP "80040400000000 40050400000064 080a" },
         { "all attributes", "10.0.0.0/8", { 65536, true, .default_local_pref = 100, VIA_V4 },
                 { 5, 8, 3, false, numbers, 1, numbers, 1 },
                 "0000 0036" ORIGIN "400200" NEXT_HOP "40050400000005 c00804ffffff01 c01008 00045ba049742400"
                 "c0200c ffffff010000000200000003 080a" },
-        { "IPv6", "fd01::/16", { 1, VIA_V6 }, { 0 },
+        { "IPv6", "fd01::/16", { 1, VIA_V6 }, {},
                 "0000 0026 800e18 000201 10" GLOBAL_HEX "00 10fd01" ORIGIN "400204 02010001" },
-        { "IPv4 with IPv6 next hops", "10.0.0.0/8", { 1, VIA_V6, VIA_LOCAL }, { 0 },
+        { "IPv4 with IPv6 next hops", "10.0.0.0/8", { 1, VIA_V6, VIA_LOCAL }, {},
                 "0000 0035 800e27 000101 20" GLOBAL_HEX LOCAL_HEX "00 080a" ORIGIN "400204 02010001" },
 };
 
@@ -261,7 +261,7 @@ TEST(fills_an_update_with_the_largest_attributes_to_the_last_octet, .rows = 2)
                 numbers, BGP_ATTRIBUTES_LARGE_COMMUNITIES_MAX };
         const struct bgp_path path = { 65536, .has_med = true, VIA_V6, VIA_LOCAL };
         struct ip_prefix one_octet = bgp_test_prefix("::/0");
-        struct bgp_trace trace = { 0 };
+        struct bgp_trace trace = {};
         struct bgp_update u;
         unsigned n = 0;
 

@@ -243,7 +243,7 @@ static void fixture_init(struct fixture *r)
 {
         char path[] = "/tmp/check_control.XXXXXX";
 
-        *r = (struct fixture){ 0 };
+        *r = (struct fixture){};
         r->log_fd = mkstemp(path);
         ck_assert_int_ge(r->log_fd, 0);
         ck_assert_int_eq(unlink(path), 0);
@@ -317,7 +317,7 @@ static unsigned logged(struct fixture *r, const char *first, const char *second)
 
 static bool has_metric(struct fixture *r, const char *line)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         metrics_print(r->reg, &b);
         return strstr(buf_str(&b), line) != nullptr;
@@ -357,7 +357,7 @@ static bool has_replaced_l2status(void *ctx)
 
 static bool is_ready(void *ctx)
 {
-        CLEANUP(buf_fini) struct buf message = BUF_INIT;
+        CLEANUP(buf_fini) struct buf message = {};
 
         return control_is_ready(((struct fixture *)ctx)->control, &message);
 }
@@ -495,7 +495,7 @@ TEST(node_gets_one_event_when_its_failover_becomes_slower)
 
 TEST(nothing_is_published_before_all_informers_sync)
 {
-        CLEANUP(buf_fini) struct buf message = BUF_INIT;
+        CLEANUP(buf_fini) struct buf message = {};
         struct fixture r;
 
         init_with_service(&r);
@@ -514,7 +514,7 @@ TEST(nothing_is_published_before_all_informers_sync)
 
 TEST(unreachable_api_server_is_logged_once)
 {
-        CLEANUP(buf_fini) struct buf message = BUF_INIT;
+        CLEANUP(buf_fini) struct buf message = {};
         struct kube_conf conf = { .server = strdup("http://127.0.0.1:1") };
         struct kube *fine;
         struct fixture r;
@@ -668,7 +668,7 @@ static void send_link_state(struct fixture *r, enum link_state arp)
 /* Logs, events and status follow the link state that the dataplane reports. A brief flap is not reported. */
 TEST(carrier_loss_is_reported_after_debounce)
 {
-        CLEANUP(buf_fini) struct buf message = BUF_INIT;
+        CLEANUP(buf_fini) struct buf message = {};
         struct fixture r;
 
         init_with_service(&r);

@@ -42,7 +42,7 @@ static const char sample[] = "metallb-speaker-announces 1\n"
 
 TEST(writes_documented_format)
 {
-        struct state_file_writer w = { .n = 0 };
+        struct state_file_writer w = {};
 
         write_sample(&w);
         ck_assert(buf_ok(&w.out));
@@ -56,7 +56,7 @@ TEST(parses_written_file)
 {
         CLEANUP(state_file_freep) struct state_file *s = nullptr;
         struct ip four = literal_ip("10.4.11.1"), six = literal_ip("fd00::1");
-        struct err e = { 0 };
+        struct err e = {};
 
         ck_assert_msg(state_file_parse(&s, sample, strlen(sample), &e) == 0, "%s", e.text);
         ck_assert_str_eq(s->node, "worker-1");
@@ -74,7 +74,7 @@ TEST(parses_written_file)
 TEST(empty_set_is_valid)
 {
         CLEANUP(state_file_freep) struct state_file *s = nullptr;
-        struct state_file_writer w = { .n = 0 };
+        struct state_file_writer w = {};
 
         state_file_begin(&w, "n");
         state_file_end(&w);
@@ -100,7 +100,7 @@ static const struct {
 TEST(invalid_interface_names_are_omitted, .rows = ARRAY_LEN(odd_cases))
 {
         CLEANUP(state_file_freep) struct state_file *s = nullptr;
-        struct state_file_writer w = { .n = 0 };
+        struct state_file_writer w = {};
 
         state_file_begin(&w, "n");
         add(&w, "10.4.11.1", odd_cases[_i].names, "default", "web");
@@ -116,7 +116,7 @@ TEST(truncated_file_is_rejected)
 {
         for (size_t len = 0; len < strlen(sample); len++) {
                 struct state_file *s = nullptr;
-                struct err e = { 0 };
+                struct err e = {};
                 char *exact = malloc(len + 1);
 
                 memcpy(exact, sample, len);
@@ -205,7 +205,7 @@ TEST(content_is_validated_despite_correct_checksum, .rows = ARRAY_LEN(checksumme
 {
         CLEANUP(state_file_freep) struct state_file *s = nullptr;
         const char *text = checksummed_cases[_i].text;
-        struct err e = { 0 };
+        struct err e = {};
         char file[512];
         int r;
 
@@ -238,7 +238,7 @@ static struct ip plus(const struct ip *ip, unsigned n)
 TEST(ten_thousand_vips_round_trip)
 {
         CLEANUP(state_file_freep) struct state_file *s = nullptr;
-        struct state_file_writer w = { .n = 0 };
+        struct state_file_writer w = {};
         struct ip ip = literal_ip("10.0.0.0");
         char name[32];
 
@@ -258,7 +258,7 @@ TEST(ten_thousand_vips_round_trip)
 
 TEST(oversized_file_is_rejected)
 {
-        struct state_file_writer w = { .n = 0 };
+        struct state_file_writer w = {};
         struct ip ip = literal_ip("fd00::");
         char name[254], *zeros = calloc(1, STATE_FILE_BYTES_MAX + 1);
         struct state_file *s = nullptr;

@@ -153,7 +153,7 @@ static void put_file(struct fixture *r, const char *text, size_t len)
 /* Writes a state file as a speaker on @node would. */
 static void put_saved(struct fixture *r, const char *node)
 {
-        struct state_file_writer w = { .n = 0 };
+        struct state_file_writer w = {};
         struct ip a, b;
         const char *const eth0 = "eth0";
 
@@ -170,7 +170,7 @@ static void put_saved(struct fixture *r, const char *node)
 
 static bool has_metric(struct fixture *r, const char *line)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         metrics_print(r->reg, &b);
         return strstr(buf_str(&b), line) != nullptr;

@@ -30,7 +30,7 @@ TEST(every_node_has_its_watchers, .rows = ARRAY_LEN(cases))
         static char names[NODES_MAX][32];
         static struct node nodes[NODES_MAX];
         struct watch_candidate v[NODES_MAX];
-        size_t watchers[NODES_MAX] = { 0 };
+        size_t watchers[NODES_MAX] = {};
 
         for (size_t i = 0; i < cases[_i].n_nodes; i++) {
                 (void)snprintf(names[i], sizeof(names[i]), "node%zu", i);

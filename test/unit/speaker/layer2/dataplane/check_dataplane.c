@@ -52,15 +52,15 @@ static const struct {
         { "hardware length 5", 18, 1, { 5 }, 0, "malformed" },
         { "operation 8", 20, 2, { 0, 8 }, 0, nullptr },
         { "sender MAC is broadcast", 22, 6, { 255, 255, 255, 255, 255, 255 }, 0, "sender" },
-        { "sender MAC is zero", 22, 6, { 0 }, 0, "sender" },
+        { "sender MAC is zero", 22, 6, {}, 0, "sender" },
         { "sender MAC is our own", 22, 6, { 2, 0, 0, 0, 0, 0x0a }, 0, "sender" },
         { "sender claims the address itself", 28, 4, { 192, 0, 2, 10 }, 0, "conflict" },
         { "sender claims another of ours", 28, 4, { 192, 0, 2, 11 }, 0, "conflict" },
         { "sender is multicast", 28, 4, { 224, 0, 0, 1 }, 0, "malformed" },
         { "target is not ours", 38, 4, { 192, 0, 2, 99 }, 0, nullptr },
         { "target is broadcast", 38, 4, { 255, 255, 255, 255 }, 0, nullptr },
-        { "target is 0.0.0.0", 38, 4, { 0 }, 0, nullptr },
-        { "cut in the middle", 0, 0, { 0 }, 41, nullptr },
+        { "target is 0.0.0.0", 38, 4, {}, 0, nullptr },
+        { "cut in the middle", 0, 0, {}, 41, nullptr },
 };
 
 static bool counted(struct dataplane_fixture *b, const void *arg)
@@ -82,7 +82,7 @@ TEST(ignores_invalid_and_unrelated_frames, .rows = ARRAY_LEN(ignored_cases), .ti
         dataplane_fixture_start_with_memberlist(&b);
         DATAPLANE_FIXTURE_PUBLISH(&b, nullptr, "192.0.2.10", "192.0.2.11", "192.0.2.12");
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.12");
-        while (lan_receive(b0, (uint8_t[2048]){ 0 }) > 0)
+        while (lan_receive(b0, (uint8_t[2048]){}) > 0)
                 continue;
         (void)dataplane_fixture_build_request(frame, "192.0.2.10", "192.0.2.77");
         memcpy(frame + ignored_cases[_i].at, ignored_cases[_i].bytes, ignored_cases[_i].n);
@@ -507,7 +507,7 @@ TEST(start_leaves_no_handle_behind, .rows = 3)
         const struct dataplane_conf confs[] = { { .exclude_file = "/nowhere/at/all" }, { .refresh_ms = 1 },
                 { .gossip = &gossip } };
         struct dataplane *dp = nullptr;
-        struct err e = { 0 };
+        struct err e = {};
         unsigned closed = 0;
         uv_loop_t loop;
 
@@ -591,7 +591,7 @@ TEST(invalid_exclusion_file_aborts_startup)
         char dir[] = "/tmp/check_wire.XXXXXX", path[64];
         struct dataplane_conf conf = { .exclude_file = path };
         struct dataplane *w = nullptr;
-        struct err e = { 0 };
+        struct err e = {};
         uv_loop_t loop;
 
         ck_assert_ptr_nonnull(mkdtemp(dir));

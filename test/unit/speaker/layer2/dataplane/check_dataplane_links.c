@@ -88,7 +88,7 @@ static void interface_ioctl(const char *name, unsigned long request, struct ifre
 
 static short flags_of(const char *name)
 {
-        struct ifreq r = { .ifr_flags = 0 };
+        struct ifreq r = {};
 
         interface_ioctl(name, SIOCGIFFLAGS, &r);
         return r.ifr_flags;
@@ -594,7 +594,7 @@ static void kill_socket(const char *interface, const char *victim, int not_this)
         int wanted = (int)if_nametoindex(interface), other = (int)if_nametoindex(victim);
 
         for (int fd = 3; fd < 256; fd++) {
-                struct sockaddr_ll at = { 0 };
+                struct sockaddr_ll at = {};
                 socklen_t len = sizeof(at);
 
                 if (fd == not_this || getsockname(fd, (struct sockaddr *)&at, &len) < 0 ||
@@ -691,9 +691,9 @@ static void no_frame(void *ctx, const uint8_t *frame, size_t len, uint64_t at_ns
  * only if the removal is never reported. */
 TEST(open_failure_on_removed_interface_is_reported_late)
 {
-        struct failure f = { 0 };
+        struct failure f = {};
         struct bpf_socket_filter filter;
-        struct packet_socket_batcher gate = { 0 };
+        struct packet_socket_batcher gate = {};
         struct packet_socket_conf conf = {
                 .batcher = &gate,
                 .name = "a0",

@@ -68,7 +68,7 @@ TEST(announces_a_thousand_vips_in_priority_order, .rows = 2)
 {
         unsigned nics = 1 + (unsigned)_i, received = 0, frames = 0, ip = 0, others = 0;
         char local[3] = "a0", remote[3] = "b0";
-        bool seen[MANY] = { false };
+        bool seen[MANY] = {};
         uint64_t begun;
         struct dataplane_fixture b;
         int fd[2];

@@ -118,7 +118,7 @@ static const struct {
         { "hop limit 64", 21, 1, { 64 }, nullptr },
         { "checksum", 56, 2, { 0xde, 0xad }, "malformed" },
         { "code 1", 55, 1, { 1 }, "malformed" },
-        { "option of length 0", 79, 1, { 0 }, "malformed" },
+        { "option of length 0", 79, 1, {}, "malformed" },
         { "unicast to another host", 0, 6, { 2, 9, 9, 9, 9, 9 }, nullptr },
         { "fragment", 20, 1, { 44 }, nullptr },
         { "target is multicast", 62, 1, { 0xff }, "malformed" },
@@ -250,7 +250,7 @@ TEST(joins_solicited_node_groups)
 TEST(removed_interface_causes_no_join_warning)
 {
         enum { ADDRESSES = 500, ROUNDS = 25 };
-        const char *texts[ADDRESSES + 1] = { nullptr };
+        const char *texts[ADDRESSES + 1] = {};
         char text[ADDRESSES][24];
         struct dataplane_fixture b;
         int b0 = lan_new_with_link();
@@ -421,7 +421,7 @@ static void count_client(int a0, unsigned counts[3])
 TEST(real_client_stays_reachable)
 {
         struct sockaddr_in6 to = { .sin6_family = AF_INET6, .sin6_port = htons(9) };
-        unsigned counts[3] = { 0, 0, 0 };
+        unsigned counts[3] = {};
         struct dataplane_fixture b;
         int b0, a0, udp;
 

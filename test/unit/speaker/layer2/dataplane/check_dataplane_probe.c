@@ -318,7 +318,7 @@ static void count_frames(int fd, struct frame_counts *s)
 TEST(probes_and_drops_stale_requests_after_stall, .rows = 2)
 {
         const char *alone[] = { "192.0.2.10", nullptr };
-        struct frame_counts b0 = { .answers = 0 }, b1 = b0;
+        struct frame_counts b0 = {}, b1 = b0;
         bool taken = _i == 0;
         struct dataplane_fixture b;
         int fd0, fd1;
@@ -337,7 +337,7 @@ TEST(probes_and_drops_stale_requests_after_stall, .rows = 2)
         else
                 lan_ip("link set a1 address 02:00:00:00:55:66");
         (void)usleep(3100000);
-        while (lan_receive(fd0, (uint8_t[2048]){ 0 }) + lan_receive(fd1, (uint8_t[2048]){ 0 }) > 0)
+        while (lan_receive(fd0, (uint8_t[2048]){}) + lan_receive(fd1, (uint8_t[2048]){}) > 0)
                 continue;
         for (uint64_t end = uv_hrtime() + DATAPLANE_FIXTURE_TIMEOUT_MS * 1000000ull; uv_hrtime() < end;) {
                 dataplane_fixture_step(&b);
@@ -371,7 +371,7 @@ TEST(full_probing_is_not_shortened_for_many_vips)
         const struct dataplane_conf conf = {
                 .node = "n1", .probes = 3, .probe_gap_ms = FAILOVER_PROBE_GAP_MS + 1
         };
-        const char *list[N + 1] = { nullptr };
+        const char *list[N + 1] = {};
         char texts[N][IP_TEXT_MAX];
         struct tpacket_stats stats;
         socklen_t len = sizeof(stats);

@@ -646,7 +646,7 @@ TEST(proxy_names_the_owner_with_its_proof, .rows = 3)
 
 TEST(each_owner_and_mac_address_has_its_own_record_while_there_is_room)
 {
-        struct ownership_message m = { 0 };
+        struct ownership_message m = {};
 
         t.n_vips = OWNERSHIP_OWNERS_MAX + 1;
         start_as_standby(FIRST);

@@ -242,7 +242,7 @@ static const char *const orders[] = { "012", "021", "102", "120", "201", "210" }
 /* Gives node @i a random view of the cluster: which node is excluded, and which additional VIPs exist. */
 static void set_random_view(size_t i, struct rng *rng)
 {
-        CLEANUP(buf_fini) struct buf candidates = BUF_INIT;
+        CLEANUP(buf_fini) struct buf candidates = {};
         uint64_t excluded = rng_below(rng, 6);
 
         for (size_t k = 0; k < ARRAY_LEN(orders); k++) {

@@ -15,7 +15,7 @@ static void setup(void)
 
 TEST(gap_starts_a_new_run_of_replies)
 {
-        struct failover_replies r = { 0 };
+        struct failover_replies r = {};
 
         failover_replies_add(&r, &ms, NOW);
         failover_replies_add(&r, &ms, NOW + 400);
@@ -29,7 +29,7 @@ static const struct {
         struct failover_lan_evidence lan;
         enum failover_witness want;
 } witnesses[] = {
-        { "nobody has answered", { .any_host = { 0, 0 }, .gateway = { 0, 0 } }, WITNESS_NONE },
+        { "nobody has answered", { .any_host = {}, .gateway = { 0, 0 } }, WITNESS_NONE },
         { "a host has only just begun to answer", { .any_host = { NOW - 399, NOW }, .gateway = { 0, 0 } },
                 WITNESS_NONE },
         { "a host has stopped answering", { .any_host = { NOW - 900, NOW - 201 }, .gateway = { 0, 0 } },

@@ -19,7 +19,7 @@ static const struct ownership_message sample = { .flags = OWNERSHIP_REQUEST | OW
         .entries = { { { IP_V4, { 192, 0, 2, 1 } }, OWNERSHIP_OWNER, FITNESS_NOT_FORWARDING, OWNERSHIP_OFFER,
                              0x0a0b0c0d, { 2, 0, 0, 0, 0, 1 } },
                 { { IP_V6, { 0xfd, [15] = 1 } }, OWNERSHIP_PROXY, FITNESS_UNKNOWN_VIP,
-                        OWNERSHIP_HELD | OWNERSHIP_FAILED, 3, { 0 } } } };
+                        OWNERSHIP_HELD | OWNERSHIP_FAILED, 3, {} } } };
 
 /* These bytes must not change, because speakers of different releases exchange them. */
 static const char golden[] = "mlbO\1\x09"

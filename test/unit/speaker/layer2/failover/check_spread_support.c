@@ -36,7 +36,7 @@ static const char *next_peer(void *ctx, enum node_meta_spread *ret)
 
 TEST(waits_for_old_speakers, .rows = ARRAY_LEN(histories))
 {
-        struct spread_support s = { 0 };
+        struct spread_support s = {};
         char got[8] = "";
 
         for (size_t i = 0; histories[_i].steps[i]; i++) {

@@ -198,8 +198,8 @@ static void remove_dir(void)
 
 TEST(loads_secret_file)
 {
-        struct keyring k = { .n = 0 };
-        struct err e = { 0 };
+        struct keyring k = {};
+        struct err e = {};
         static char large[70000];
 
         make_dir();
@@ -225,7 +225,7 @@ TEST(loads_secret_file)
 TEST(loads_tuning_file)
 {
         struct tuning t;
-        struct err e = { 0 };
+        struct err e = {};
 
         make_dir();
         ck_assert_int_eq(config_files_load_tuning(&t, false, path_of("config.json"), &e), 0);

@@ -58,9 +58,9 @@ TEST(encrypts_like_metallb)
 {
         static const uint8_t a0[PACKET_NONCE_LEN] = { 0xa0, 0xa1, 0xa2, 0xa3, 0xa4, 0xa5, 0xa6, 0xa7, 0xa8,
                 0xa9, 0xaa, 0xab };
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         CLEANUP(freep) uint8_t *plain = nullptr;
-        struct keyring keys = { .n = 0 };
+        struct keyring keys = {};
         struct keyring_key key;
         struct packet_conf c = conf_of(&keys, nullptr, false);
         size_t n;
@@ -93,7 +93,7 @@ static void expect_keys(const struct keyring *k, const char *want)
 
 TEST(use_add_and_remove_keep_key_order)
 {
-        struct keyring keys = { .n = 0 };
+        struct keyring keys = {};
         struct keyring_key k;
 
         for (const char *p = "abc"; *p; p++) {
@@ -146,7 +146,7 @@ TEST(staging_replaces_secondary_keys)
                 { 'c', 1, "bc", "cb" }, /* Old keys do not accumulate, so any number of rotations works. */
                 { 'b', 1, "cb", "bc" },
         };
-        struct keyring keys = { .n = 0 };
+        struct keyring keys = {};
         struct keyring_key k = key_of('a');
 
         ck_assert_int_eq(keyring_stage(&keys, &k), 1);
@@ -175,7 +175,7 @@ TEST(old_and_new_keys_interoperate)
                 for (int to = 0; to < 3; to++) {
                         struct packet_conf a = conf_of(&keyrings[from], "", false),
                                            b = conf_of(&keyrings[to], "", false);
-                        CLEANUP(buf_fini) struct buf out = BUF_INIT, scratch = BUF_INIT;
+                        CLEANUP(buf_fini) struct buf out = {}, scratch = {};
                         struct memberlist_bytes plain;
                         enum packet_drop_reason why;
                         int r;
@@ -191,7 +191,7 @@ TEST(old_and_new_keys_interoperate)
  * before it is primary. After the new key becomes primary, replies must not switch to the old key. */
 TEST(replies_with_staged_key_until_it_is_primary)
 {
-        struct keyring local = { .n = 0 }, remote = { .n = 0 };
+        struct keyring local = {}, remote = {};
         struct keyring_key old = key_of('o'), new = key_of('n');
         struct packet_conf a = conf_of(&local, "", false), b = conf_of(&remote, "", false);
 
@@ -199,7 +199,7 @@ TEST(replies_with_staged_key_until_it_is_primary)
         ck_assert_int_eq(keyring_stage(&local, &new), 1);
         ck_assert_int_eq(keyring_use(&remote, &new), 0);
         for (int used = 0; used < 2; used++) {
-                CLEANUP(buf_fini) struct buf in = BUF_INIT, out = BUF_INIT, scratch = BUF_INIT;
+                CLEANUP(buf_fini) struct buf in = {}, out = {}, scratch = {};
                 struct memberlist_bytes plain;
                 enum packet_drop_reason why;
 
@@ -220,7 +220,7 @@ TEST(replies_with_staged_key_until_it_is_primary)
  * decrypts only its own. */
 TEST(decrypts_and_reports_both_variants)
 {
-        struct keyring local = { .n = 0 }, remote[2] = { { .n = 1 }, { .n = 1 } };
+        struct keyring local = {}, remote[2] = { { .n = 1 }, { .n = 1 } };
         struct keyring_key key;
 
         ck_assert_int_eq(keyring_derive(&key, (const uint8_t *)"abc", 3), 0);
@@ -230,7 +230,7 @@ TEST(decrypts_and_reports_both_variants)
         remote[1].keys[0] = (struct keyring_key){ .n = 32 };
         memcpy(remote[1].keys[0].bytes, key.sha256, 32);
         for (int use_sha256 = 0; use_sha256 < 2; use_sha256++) {
-                CLEANUP(buf_fini) struct buf out = BUF_INIT, stream = BUF_INIT, scratch = BUF_INIT;
+                CLEANUP(buf_fini) struct buf out = {}, stream = {}, scratch = {};
                 struct packet_conf c = conf_of(&local, "", true);
                 struct packet_stream s = { .outbound = true };
                 struct memberlist_bytes plain;

@@ -25,7 +25,7 @@ static uint32_t crc_of(const void *bytes, size_t n)
 
 static void expect_decodes_to(const uint8_t *lzw, size_t n, const uint8_t *plain, size_t n_plain)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
 
         ck_assert_int_eq(lzw_decode(&out, lzw, n, n_plain), 0);
         ck_assert_uint_eq(out.len, n_plain);
@@ -47,7 +47,7 @@ static const struct {
 
 TEST(short_inputs_match_go, .rows = ARRAY_LEN(short_rows))
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         CLEANUP(freep) uint8_t *plain = nullptr, *lzw = nullptr;
         size_t n, n_lzw;
 
@@ -90,7 +90,7 @@ static const struct {
 TEST(long_inputs_match_go, .rows = ARRAY_LEN(long_rows))
 {
         size_t n = long_rows[_i].n;
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         CLEANUP(freep) uint8_t *plain = malloc(n);
         uint32_t x = 12345;
 
@@ -145,8 +145,8 @@ static const struct {
 
 TEST(decodes_unusual_code_sequences, .rows = ARRAY_LEN(unusual_rows))
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        struct bits b = { .n = 0 };
+        CLEANUP(buf_fini) struct buf out = {};
+        struct bits b = {};
         int r;
 
         for (const unsigned *c = unusual_rows[_i].codes; *c != 0xffff; c++)
@@ -161,8 +161,8 @@ TEST(decodes_unusual_code_sequences, .rows = ARRAY_LEN(unusual_rows))
  * literals only, followed by the table's last code. */
 TEST(decodes_with_full_table)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        struct bits b = { .n = 0 };
+        CLEANUP(buf_fini) struct buf out = {};
+        struct bits b = {};
         unsigned width = 9, hi = 257;
 
         for (unsigned i = 0; i < 6000; i++) {
@@ -192,7 +192,7 @@ TEST(random_input_round_trips, .rows = 30)
         size_t n = rng_below(&rng, 30000);
         unsigned letters = 1 + (unsigned)rng_below(&rng, 256);
         CLEANUP(freep) uint8_t *plain = malloc(n ? n : 1);
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
 
         ck_assert_ptr_nonnull(plain);
         for (size_t i = 0; i < n; i++)

@@ -154,7 +154,7 @@ static void expect_msg(const char *name, const struct memberlist_msg *got, const
 
 TEST(encodes_like_go, .rows = ARRAY_LEN(vectors))
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
 
         memberlist_msg_encode(&out, &vectors[_i].m);
         hex_expect(vectors[_i].name, out.p, out.len, vectors[_i].hex);
@@ -214,22 +214,22 @@ static const struct {
         { "int32", "0b81a55365714e6fd200000107", 0, { .type = MEMBERLIST_MSG_NACK, .seq = 0x107 } },
         { "int64", "0b81a55365714e6fd300000000ffffffff", 0,
                 { .type = MEMBERLIST_MSG_NACK, .seq = 0xffffffff } },
-        { "negative", "0b81a55365714e6fff", -EBADMSG, { 0 } },
-        { "negative int64", "0b81a55365714e6fd3ffffffffffffffff", -EBADMSG, { 0 } },
-        { "beyond 32 bits", "0b81a55365714e6fcf0000000100000000", -EBADMSG, { 0 } },
-        { "beyond 63 bits", "0b81a55365714e6fcfffffffffffffffff", -EBADMSG, { 0 } },
-        { "float", "0b81a55365714e6fca40e00000", -EBADMSG, { 0 } },
-        { "double", "0b81a55365714e6fcb401c000000000000", -EBADMSG, { 0 } },
-        { "true for a number", "0b81a55365714e6fc3", -EBADMSG, { 0 } },
-        { "text for a number", "0b81a55365714e6fa137", -EBADMSG, { 0 } },
-        { "a map for a number", "0b81a55365714e6f80", -EBADMSG, { 0 } },
+        { "negative", "0b81a55365714e6fff", -EBADMSG, {} },
+        { "negative int64", "0b81a55365714e6fd3ffffffffffffffff", -EBADMSG, {} },
+        { "beyond 32 bits", "0b81a55365714e6fcf0000000100000000", -EBADMSG, {} },
+        { "beyond 63 bits", "0b81a55365714e6fcfffffffffffffffff", -EBADMSG, {} },
+        { "float", "0b81a55365714e6fca40e00000", -EBADMSG, {} },
+        { "double", "0b81a55365714e6fcb401c000000000000", -EBADMSG, {} },
+        { "true for a number", "0b81a55365714e6fc3", -EBADMSG, {} },
+        { "text for a number", "0b81a55365714e6fa137", -EBADMSG, {} },
+        { "a map for a number", "0b81a55365714e6f80", -EBADMSG, {} },
         { "nil for a number", "0b81a55365714e6fc0", 0, { .type = MEMBERLIST_MSG_NACK } },
         { "key as str8", "0b81d9055365714e6f07", 0, { .type = MEMBERLIST_MSG_NACK, .seq = 7 } },
         { "key as bin8", "0b81c4055365714e6f07", 0, { .type = MEMBERLIST_MSG_NACK, .seq = 7 } },
         { "key in another case", "0b81a55365716e6f07", 0, { .type = MEMBERLIST_MSG_NACK } },
         { "a key that continues", "0b81a65365714e6f7807", 0, { .type = MEMBERLIST_MSG_NACK } },
-        { "key nil", "0b81c007", -EBADMSG, { 0 } },
-        { "key number", "0b810107", -EBADMSG, { 0 } },
+        { "key nil", "0b81c007", -EBADMSG, {} },
+        { "key number", "0b810107", -EBADMSG, {} },
         { "twice: the last", "0b82a55365714e6f07a55365714e6f08", 0,
                 { .type = MEMBERLIST_MSG_NACK, .seq = 8 } },
         { "unknown keys with nested values",
@@ -257,39 +257,39 @@ static const struct {
                         .addr = IP1,
                         .port = 7946,
                         .vsn = VSN } },
-        { "a nested array is one element", "02929107a0", -EBADMSG, { 0 } },
-        { "port 70000", "0481a4506f7274ce00011170", -EBADMSG, { 0 } },
-        { "port -1", "0481a4506f7274ff", -EBADMSG, { 0 } },
+        { "a nested array is one element", "02929107a0", -EBADMSG, {} },
+        { "port 70000", "0481a4506f7274ce00011170", -EBADMSG, {} },
+        { "port -1", "0481a4506f7274ff", -EBADMSG, {} },
         { "nack 1", "0181a44e61636b01", 0, { .type = MEMBERLIST_MSG_INDIRECT_PING, .nack = true } },
         { "nack 0", "0181a44e61636b00", 0, { .type = MEMBERLIST_MSG_INDIRECT_PING } },
-        { "nack 2", "0181a44e61636b02", -EBADMSG, { 0 } },
-        { "nack as text", "0181a44e61636ba131", -EBADMSG, { 0 } },
-        { "bytes as an array of numbers", "0481a4416464729401020304", -EBADMSG, { 0 } },
+        { "nack 2", "0181a44e61636b02", -EBADMSG, {} },
+        { "nack as text", "0181a44e61636ba131", -EBADMSG, {} },
+        { "bytes as an array of numbers", "0481a4416464729401020304", -EBADMSG, {} },
         { "vsn of five bytes",
                 "0486a441646472a40a000001ab496e6361726e6174696f6e01a44d657461c0a44e6f6465a66e6f64652d61a4506f7274cd1f"
                 "0aa356736ea50105020000",
-                -EBADMSG, { 0 } },
+                -EBADMSG, {} },
         { "vsn of seven bytes",
                 "0486a441646472a40a000001ab496e6361726e6174696f6e01a44d657461c0a44e6f6465a66e6f64652d61a4506f7274cd1f"
                 "0aa356736ea701050200000000",
-                -EBADMSG, { 0 } },
-        { "no vsn", "0481ab496e6361726e6174696f6e01", -EBADMSG, { 0 } },
-        { "not a struct", "0b07", -EBADMSG, { 0 } },
-        { "not msgpack", "0bc1", -EBADMSG, { 0 } },
-        { "lying map", "0bdfffffffffa55365714e6f07", -EBADMSG, { 0 } },
-        { "lying array", "0bddffffffff07", -EBADMSG, { 0 } },
-        { "lying text", "0381a446726f6ddbffffffff41", -EBADMSG, { 0 } },
-        { "lying ext", "0381a446726f6dc9ffffffff41", -EBADMSG, { 0 } },
-        { "nothing", "", -EBADMSG, { 0 } },
-        { "only a type", "04", -EBADMSG, { 0 } },
-        { "a push/pull", "0680", -ENOTSUP, { 0 } },
-        { "a compound", "0700", -ENOTSUP, { 0 } },
-        { "compressed", "0980", -ENOTSUP, { 0 } },
-        { "encrypted", "0a00000000", -ENOTSUP, { 0 } },
-        { "a CRC", "0c0000000000", -ENOTSUP, { 0 } },
-        { "a label", "f40141", -ENOTSUP, { 0 } },
-        { "type 14", "0e80", -ENOTSUP, { 0 } },
-        { "type 255", "ff80", -ENOTSUP, { 0 } },
+                -EBADMSG, {} },
+        { "no vsn", "0481ab496e6361726e6174696f6e01", -EBADMSG, {} },
+        { "not a struct", "0b07", -EBADMSG, {} },
+        { "not msgpack", "0bc1", -EBADMSG, {} },
+        { "lying map", "0bdfffffffffa55365714e6f07", -EBADMSG, {} },
+        { "lying array", "0bddffffffff07", -EBADMSG, {} },
+        { "lying text", "0381a446726f6ddbffffffff41", -EBADMSG, {} },
+        { "lying ext", "0381a446726f6dc9ffffffff41", -EBADMSG, {} },
+        { "nothing", "", -EBADMSG, {} },
+        { "only a type", "04", -EBADMSG, {} },
+        { "a push/pull", "0680", -ENOTSUP, {} },
+        { "a compound", "0700", -ENOTSUP, {} },
+        { "compressed", "0980", -ENOTSUP, {} },
+        { "encrypted", "0a00000000", -ENOTSUP, {} },
+        { "a CRC", "0c0000000000", -ENOTSUP, {} },
+        { "a label", "f40141", -ENOTSUP, {} },
+        { "type 14", "0e80", -ENOTSUP, {} },
+        { "type 255", "ff80", -ENOTSUP, {} },
 };
 
 TEST(accepts_same_encodings_as_go, .rows = ARRAY_LEN(unusual_cases))
@@ -357,7 +357,7 @@ static void expect_entry(const struct memberlist_entry *got, const struct member
 TEST(push_pull_round_trips)
 {
         CLEANUP(freep) uint8_t *bytes = nullptr;
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         struct memberlist_push_pull head;
         struct memberlist_reader r;
         struct memberlist_entry e;
@@ -411,9 +411,9 @@ static const struct {
 TEST(push_pull_header_enforces_limits, .rows = ARRAY_LEN(head_cases))
 {
         CLEANUP(freep) uint8_t *bytes = nullptr;
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         struct memberlist_push_pull head = { .n_entries = 99 };
-        struct memberlist_reader r = { 0 };
+        struct memberlist_reader r = {};
         int rc;
 
         bytes = hex_bytes(head_cases[_i].hex, &r.n);
@@ -451,7 +451,7 @@ TEST(invalid_state_or_version_is_marked)
 
         for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
                 CLEANUP(freep) uint8_t *bytes = nullptr;
-                struct memberlist_reader r = { 0 };
+                struct memberlist_reader r = {};
                 struct memberlist_entry e;
 
                 bytes = hex_bytes(rows[i].hex, &r.n);
@@ -494,7 +494,7 @@ TEST(user_header_enforces_limits)
 
         for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
                 CLEANUP(freep) uint8_t *bytes = nullptr;
-                struct memberlist_reader r = { 0 };
+                struct memberlist_reader r = {};
                 size_t len = 0;
 
                 bytes = hex_bytes(rows[i].hex, &r.n);
@@ -506,9 +506,9 @@ TEST(user_header_enforces_limits)
 
 TEST(compress_message_round_trips)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         CLEANUP(freep) uint8_t *bytes = nullptr;
-        struct memberlist_bytes lzw = { (const uint8_t *)"\x00\xd1\x94", 3 }, back = { 0 };
+        struct memberlist_bytes lzw = { (const uint8_t *)"\x00\xd1\x94", 3 }, back = {};
         size_t n;
 
         memberlist_compress_encode(&out, lzw);
@@ -544,7 +544,7 @@ TEST(signed_integers_use_go_widths)
         };
 
         for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-                CLEANUP(buf_fini) struct buf out = BUF_INIT;
+                CLEANUP(buf_fini) struct buf out = {};
 
                 memberlist_pack_int(&out, rows[i].v);
                 hex_expect(rows[i].hex, out.p, out.len, rows[i].hex);

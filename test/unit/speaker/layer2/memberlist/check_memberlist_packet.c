@@ -127,7 +127,7 @@ static const struct {
 
 static void expect_decodes(const char *name, const struct packet_conf *c, const char *hex, const char *want)
 {
-        CLEANUP(buf_fini) struct buf scratch = BUF_INIT;
+        CLEANUP(buf_fini) struct buf scratch = {};
         CLEANUP(freep) uint8_t *bytes = nullptr;
         struct memberlist_bytes plain;
         enum packet_drop_reason why;
@@ -142,7 +142,7 @@ static void expect_decodes(const char *name, const struct packet_conf *c, const 
 TEST(encryption_matches_go, .rows = ARRAY_LEN(encrypted_rows))
 {
         struct packet_conf c = conf_of(encrypted_rows[_i].keys, encrypted_rows[_i].label, false);
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         CLEANUP(freep) uint8_t *plain = nullptr;
         size_t n;
 
@@ -159,7 +159,7 @@ TEST(encryption_matches_go, .rows = ARRAY_LEN(encrypted_rows))
 TEST(modified_ciphertext_is_rejected, .rows = ARRAY_LEN(encrypted_rows))
 {
         struct packet_conf c = conf_of(encrypted_rows[_i].keys, encrypted_rows[_i].label, false);
-        CLEANUP(buf_fini) struct buf scratch = BUF_INIT;
+        CLEANUP(buf_fini) struct buf scratch = {};
         CLEANUP(freep) uint8_t *bytes = nullptr;
         struct memberlist_bytes plain = { nullptr, 99 };
         enum packet_drop_reason why;
@@ -209,7 +209,7 @@ TEST(layer_combinations_match_go)
 
         for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
                 struct packet_conf c = conf_of(rows[i].keys, rows[i].label, rows[i].compress);
-                CLEANUP(buf_fini) struct buf out = BUF_INIT;
+                CLEANUP(buf_fini) struct buf out = {};
                 CLEANUP(freep) uint8_t *plain = nullptr;
                 size_t n;
 
@@ -262,7 +262,7 @@ static const struct {
 TEST(decode_reports_drop_reason, .rows = ARRAY_LEN(decode_rows))
 {
         struct packet_conf c = conf_of(decode_rows[_i].keys, decode_rows[_i].label, false);
-        CLEANUP(buf_fini) struct buf scratch = BUF_INIT;
+        CLEANUP(buf_fini) struct buf scratch = {};
         CLEANUP(freep) uint8_t *bytes = nullptr;
         struct memberlist_bytes plain = { nullptr, 99 };
         enum packet_drop_reason why = PACKET_N_DROPS;
@@ -296,10 +296,10 @@ TEST(version_0_padding_is_validated)
                 { "0b81a55365714e6f07070707070707ff", -EBADMSG, 0 },
         };
         CLEANUP(memberlist_cipher_reset) struct memberlist_cipher cipher = { .keys = &k16 };
-        struct memberlist_aad aad = { .n_head = 0 };
+        struct memberlist_aad aad = {};
 
         for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-                CLEANUP(buf_fini) struct buf out = BUF_INIT, back = BUF_INIT;
+                CLEANUP(buf_fini) struct buf out = {}, back = {};
                 CLEANUP(freep) uint8_t *plain = nullptr;
                 size_t n;
 
@@ -324,7 +324,7 @@ TEST(kept_contexts_give_the_same_bytes_as_new_ones)
         ck_assert_int_eq(keyring_derive(&keys.keys[0], (const uint8_t *)"old", 3), 0);
         ck_assert_int_eq(keyring_derive(&keys.keys[1], (const uint8_t *)"new", 3), 0);
         for (size_t n = 1; n <= sizeof(plain); n++) {
-                CLEANUP(buf_fini) struct buf want = BUF_INIT, got = BUF_INIT, scratch = BUF_INIT;
+                CLEANUP(buf_fini) struct buf want = {}, got = {}, scratch = {};
                 const uint8_t own_nonce[PACKET_NONCE_LEN] = { (uint8_t)n };
                 enum packet_drop_reason reason;
                 struct memberlist_bytes back;
@@ -350,7 +350,7 @@ TEST(short_datagrams_are_not_compressed, .rows = 2)
 {
         static const uint8_t plain[128] = { MEMBERLIST_MSG_USER };
         const struct packet_conf c = conf_of(nullptr, nullptr, true);
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
 
         ck_assert_int_eq(packet_encode(&out, &c, plain, 127 + (size_t)_i, false, nonce), 0);
         ck_assert_int_eq(out.p[0], _i ? MEMBERLIST_MSG_COMPRESS : MEMBERLIST_MSG_USER);
@@ -359,7 +359,7 @@ TEST(short_datagrams_are_not_compressed, .rows = 2)
 TEST(empty_message_is_rejected)
 {
         struct packet_conf c = conf_of(&k16, "", true);
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
 
         ck_assert_int_eq(packet_encode(&out, &c, nonce, 0, true, nonce), -EINVAL);
         ck_assert_int_eq(packet_encode_stream(&out, &c, true, nonce, 0, nonce), -EINVAL);
@@ -369,7 +369,7 @@ TEST(empty_message_is_rejected)
 TEST(verify_outgoing_off_sends_plaintext)
 {
         struct packet_conf c = conf_of(&k16, "", false);
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
 
         c.verify_outgoing = false;
         ck_assert_int_eq(packet_encode(&out, &c, (const uint8_t *)"\x08hi", 3, false, nonce), 0);
@@ -422,7 +422,7 @@ static const struct {
 
 TEST(unpacks_compound_and_compressed_messages, .rows = ARRAY_LEN(each_rows))
 {
-        CLEANUP(buf_fini) struct buf seen = BUF_INIT;
+        CLEANUP(buf_fini) struct buf seen = {};
         CLEANUP(freep) uint8_t *bytes = nullptr;
         unsigned bad = 0;
         size_t n;
@@ -441,7 +441,7 @@ static void count_bytes(void *ctx, const uint8_t *bytes, size_t n)
 
 static void add_compressed(struct buf *out, const void *plain, size_t n)
 {
-        CLEANUP(buf_fini) struct buf lzw = BUF_INIT;
+        CLEANUP(buf_fini) struct buf lzw = {};
 
         lzw_encode(&lzw, plain, n);
         memberlist_compress_encode(out, (struct memberlist_bytes){ (uint8_t *)lzw.p, lzw.len });
@@ -452,7 +452,7 @@ static void add_compressed(struct buf *out, const void *plain, size_t n)
 TEST(datagram_decompression_is_limited)
 {
         CLEANUP(freep) uint8_t *zeros = calloc(1, PACKET_PLAIN_MAX + 1);
-        CLEANUP(buf_fini) struct buf one = BUF_INIT, two = BUF_INIT;
+        CLEANUP(buf_fini) struct buf one = {}, two = {};
         size_t seen = 0;
         unsigned bad = 0;
 
@@ -512,7 +512,7 @@ static const struct {
 TEST(stream_encoding_matches_go, .rows = ARRAY_LEN(streams))
 {
         struct packet_conf c = conf_of(streams[_i].keys, streams[_i].label, streams[_i].compress);
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         CLEANUP(freep) uint8_t *plain = nullptr;
         size_t n;
 
@@ -527,7 +527,7 @@ TEST(stream_decodes_only_when_complete, .rows = ARRAY_LEN(streams))
 {
         struct packet_conf c = conf_of(streams[_i].keys, streams[_i].label, streams[_i].compress);
         struct packet_stream s = { .outbound = !streams[_i].outbound };
-        CLEANUP(buf_fini) struct buf scratch = BUF_INIT;
+        CLEANUP(buf_fini) struct buf scratch = {};
         CLEANUP(freep) uint8_t *bytes = nullptr, *more = nullptr;
         struct memberlist_bytes plain = { nullptr, 99 };
         const char *error;
@@ -601,7 +601,7 @@ TEST(invalid_stream_is_rejected, .rows = ARRAY_LEN(stream_rows))
 {
         struct packet_conf c = conf_of(stream_rows[_i].keys, stream_rows[_i].label, false);
         struct packet_stream s = { .outbound = stream_rows[_i].outbound };
-        CLEANUP(buf_fini) struct buf scratch = BUF_INIT;
+        CLEANUP(buf_fini) struct buf scratch = {};
         CLEANUP(freep) uint8_t *bytes = nullptr;
         struct memberlist_bytes plain;
         const char *error = "";
@@ -622,8 +622,8 @@ TEST(invalid_stream_is_rejected, .rows = ARRAY_LEN(stream_rows))
 TEST(stream_parsing_is_incremental)
 {
         struct packet_conf c = conf_of(nullptr, "", false);
-        struct packet_stream s = { 0 };
-        CLEANUP(buf_fini) struct buf all = BUF_INIT, scratch = BUF_INIT;
+        struct packet_stream s = {};
+        CLEANUP(buf_fini) struct buf all = {}, scratch = {};
         struct memberlist_entry e = { .name = { (const uint8_t *)"n", 1 },
                 .vsn = { (const uint8_t *)"\1\5\2\0\0", 6 } };
         struct memberlist_bytes plain;
@@ -648,9 +648,9 @@ TEST(stream_parsing_is_incremental)
 TEST(stream_decompression_is_limited)
 {
         struct packet_conf c = conf_of(nullptr, "", false);
-        struct packet_stream s = { 0 };
+        struct packet_stream s = {};
         CLEANUP(freep) uint8_t *zeros = calloc(1, MEMBERLIST_PUSH_PULL_MAX + 1);
-        CLEANUP(buf_fini) struct buf bomb = BUF_INIT, scratch = BUF_INIT;
+        CLEANUP(buf_fini) struct buf bomb = {}, scratch = {};
         struct memberlist_bytes plain;
         const char *error;
 
@@ -672,7 +672,7 @@ TEST(random_message_round_trips, .rows = 60)
         size_t n = 1 + rng_below(&rng, 5000);
         struct packet_conf c = conf_of(_i % 2 ? &k16 : nullptr, _i % 3 ? "" : "label", _i % 4 > 1);
         struct packet_stream s = { .outbound = _i % 5 == 0 };
-        CLEANUP(buf_fini) struct buf out = BUF_INIT, stream = BUF_INIT, scratch = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {}, stream = {}, scratch = {};
         CLEANUP(freep) uint8_t *plain = malloc(n);
         struct memberlist_bytes back;
         enum packet_drop_reason why;
@@ -696,8 +696,8 @@ TEST(random_message_round_trips, .rows = 60)
 static int round_trip_all_layers(void)
 {
         struct packet_conf c = conf_of(&k16, "x", true);
-        struct packet_stream s = { 0 };
-        CLEANUP(buf_fini) struct buf out = BUF_INIT, stream = BUF_INIT, scratch = BUF_INIT;
+        struct packet_stream s = {};
+        CLEANUP(buf_fini) struct buf out = {}, stream = {}, scratch = {};
         uint8_t plain[300] = { MEMBERLIST_MSG_USER };
         struct memberlist_bytes back;
         enum packet_drop_reason why;

@@ -194,7 +194,7 @@ static uint8_t user_message[200]; /* all zero, so compression would shrink it */
 static void on_user(void *ctx, const struct swim_addr *from, const uint8_t *bytes, size_t n)
 {
         struct loopback_members_node *m = ctx;
-        CLEANUP(buf_fini) struct buf sealed = BUF_INIT;
+        CLEANUP(buf_fini) struct buf sealed = {};
         struct memberlist_bytes plain;
 
         n_user_messages++;
@@ -254,7 +254,7 @@ TEST(unseal_accepts_only_encrypted_user_messages)
 {
         static const uint8_t nonce[PACKET_NONCE_LEN], ping[] = { MEMBERLIST_MSG_PING, 0x80 },
                                                       plaintext[] = { MEMBERLIST_MSG_USER, 'h', 'i' };
-        CLEANUP(buf_fini) struct buf sealed = BUF_INIT, other = BUF_INIT;
+        CLEANUP(buf_fini) struct buf sealed = {}, other = {};
         struct keyring a = one_key('a'), b = one_key('b');
         struct memberlist_bytes plain;
         struct loopback_members r;
@@ -280,7 +280,7 @@ TEST(unseal_accepts_only_encrypted_user_messages)
         memberlist_set_keys(g, &b);
         ck_assert_int_eq(memberlist_unseal(g, (uint8_t *)sealed.p, sealed.len, &plain), 0);
         ck_assert(plain.n == 2 && memcmp(plain.p, "hi", 2) == 0);
-        memberlist_set_keys(g, &(struct keyring){ .n = 0 });
+        memberlist_set_keys(g, &(struct keyring){});
         ck_assert_int_eq(memberlist_seal(g, plaintext + 1, 2, &sealed), -ENOKEY);
         ck_assert_int_eq(memberlist_unseal(g, plaintext, sizeof(plaintext), &plain), -ENOKEY);
         loopback_members_fini(&r);
@@ -288,7 +288,7 @@ TEST(unseal_accepts_only_encrypted_user_messages)
 
 TEST(nonces_are_not_reused)
 {
-        CLEANUP(buf_fini) struct buf sealed = BUF_INIT;
+        CLEANUP(buf_fini) struct buf sealed = {};
         struct loopback_members r;
 
         loopback_members_init(&r);
@@ -328,10 +328,10 @@ TEST(wrong_key_or_label_cannot_join, .rows = 5)
 
         loopback_members_init(&r);
         r.label = rows[_i].label_a;
-        r.keys = rows[_i].a ? one_key(rows[_i].a) : (struct keyring){ .n = 0 };
+        r.keys = rows[_i].a ? one_key(rows[_i].a) : (struct keyring){};
         loopback_members_open(&r, 0);
         r.label = rows[_i].label_b;
-        r.keys = rows[_i].b ? one_key(rows[_i].b) : (struct keyring){ .n = 0 };
+        r.keys = rows[_i].b ? one_key(rows[_i].b) : (struct keyring){};
         loopback_members_open(&r, 1);
         loopback_members_peers(&r, 1, 0, 1);
         if (rows[_i].warns)
@@ -451,7 +451,7 @@ TEST(member_joins_during_key_rotation, .rows = 2)
  * it receives. */
 TEST(interoperates_with_both_key_variants, .rows = 4)
 {
-        struct keyring local = { .n = 0 }, legacy = { .n = 1 };
+        struct keyring local = {}, legacy = { .n = 1 };
         bool use_sha256 = _i & 1, we_dial = _i & 2;
         struct keyring_key key;
         struct loopback_members r;
@@ -578,7 +578,7 @@ TEST(total_buffered_bytes_are_limited)
 {
         struct loopback_members r;
         int fds[4];
-        size_t chunk = 1 << 20, sent[4] = { 0 };
+        size_t chunk = 1 << 20, sent[4] = {};
         char *zeros = calloc(1, chunk);
         bool cut = false;
 
@@ -665,7 +665,7 @@ TEST(malformed_input_is_counted_and_ignored)
 {
         static const char *const streams[] = { "\xf4", "\xff", "\x07", "\x0a\xff\xff\xff\xff", "\x06\xc1",
                 "\x09\x80", "GET /" };
-        CLEANUP(buf_fini) struct buf lzw = BUF_INIT, bomb = BUF_INIT;
+        CLEANUP(buf_fini) struct buf lzw = {}, bomb = {};
         uint8_t *zeros = calloc(1, 1 << 24);
         struct loopback_members r;
         int udp = socket(AF_INET, SOCK_DGRAM, 0);
@@ -715,10 +715,10 @@ static bool has_member_count(struct loopback_members *r, const void *arg)
  * lost, and the real member stays. */
 TEST(member_table_is_limited)
 {
-        CLEANUP(buf_fini) struct buf list = BUF_INIT;
+        CLEANUP(buf_fini) struct buf list = {};
         struct packet_conf plain = { .compress = true };
-        CLEANUP(buf_fini) struct buf encoded = BUF_INIT;
-        const uint8_t nonce[PACKET_NONCE_LEN] = { 0 };
+        CLEANUP(buf_fini) struct buf encoded = {};
+        const uint8_t nonce[PACKET_NONCE_LEN] = {};
         size_t full = 20000, sent = 0;
         struct loopback_members r;
         int fd;
@@ -764,14 +764,14 @@ TEST(rejects_invalid_arguments)
 {
         struct loopback_members r;
         struct memberlist *g = nullptr;
-        struct err e = { 0 };
+        struct err e = {};
         char label[300];
         struct memberlist_conf c = { .name = "", .bind = loopback_members_addr(0).ip, .tuning = tuning_lan };
 
         loopback_members_init(&r);
         ck_assert_int_eq(memberlist_new(&g, &r.loop, &c, &e), -EINVAL);
         c.name = "n";
-        c.bind = (struct ip){ IP_V4, { 0 } };
+        c.bind = (struct ip){ IP_V4, {} };
         ck_assert_int_eq(memberlist_new(&g, &r.loop, &c, &e), -EINVAL);
         c.bind = loopback_members_addr(0).ip;
         memset(label, 'l', sizeof(label));
@@ -843,7 +843,7 @@ TEST(binds_to_unassigned_address)
         char warning[256] = "";
         struct memberlist_conf c = { .name = "n", .bind = { IP_V4, { 192, 0, 2, 1 } }, .tuning = tuning_lan };
         struct memberlist *g = nullptr;
-        struct err e = { 0 };
+        struct err e = {};
 
         c.port = port_of_this_process();
         c.ctx = warning;
@@ -863,7 +863,7 @@ TEST(wildcard_bind_uses_advertise_address)
 {
         struct loopback_members r;
         struct memberlist_conf c = {
-                .name = "m0", .bind = { IP_V4, { 0 } }, .advertise = loopback_members_addr(0).ip
+                .name = "m0", .bind = { IP_V4, {} }, .advertise = loopback_members_addr(0).ip
         };
         struct swim_addr at = loopback_members_addr(0);
         struct swim_member m;

@@ -445,7 +445,7 @@ TEST(leave_without_peers_completes_at_once)
 
 static int merge(struct swim_fixture *b, const struct memberlist_entry *e, size_t n)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
 
         memberlist_push_pull_encode(&out, false, n);
         for (size_t i = 0; i < n; i++)
@@ -547,7 +547,7 @@ TEST(local_state_lists_all_members)
 {
         CLEANUP(swim_fixture_freep)
         struct swim_fixture *a = cluster_of_five(SWIM_LEFT), *b = swim_fixture_new(nullptr, 0);
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = {};
         struct memberlist_push_pull head;
         struct memberlist_reader r;
         unsigned seen = 0;
@@ -588,7 +588,7 @@ TEST(any_message_order_converges, .rows = 50)
                 bool dead;
         } messages[40], swap;
         CLEANUP(swim_fixture_freep) struct swim_fixture *first = swim_fixture_new(nullptr, 0);
-        uint32_t alive[5] = { 0 }, dead[5] = { 0 };
+        uint32_t alive[5] = {}, dead[5] = {};
 
         for (size_t i = 0; i < ARRAY_LEN(messages); i++) {
                 messages[i].k = 1 + (unsigned)rng_below(&rng, 4);

@@ -194,7 +194,7 @@ TEST(indirect_acks_prevent_repeated_misses)
 TEST(timeout_adapts_to_round_trip_time)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = fast_pinging_cluster(2);
-        uint32_t seqs[2] = { 0 };
+        uint32_t seqs[2] = {};
 
         for (int round = 0; round < 60; round++) { /* the round-trip time is 90 ms */
                 seqs[0] = wait_ping(b)->m.seq;

@@ -393,7 +393,7 @@ static size_t longest_datagram(const struct swim_fixture *b)
 TEST(gossip_fills_packets_up_to_retransmit_limit)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(nullptr, 0);
-        bool to[64] = { false };
+        bool to[64] = {};
 
         for (unsigned k = 1; k < 60; k++)
                 swim_fixture_alive(b, k, 1);

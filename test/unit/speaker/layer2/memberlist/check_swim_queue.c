@@ -143,7 +143,7 @@ TEST(matches_reference_model)
                 size_t n;
                 unsigned sent;
                 uint64_t id;
-        } model[SLOTS] = { 0 };
+        } model[SLOTS] = {};
         uint64_t id = 0;
         struct rng {
                 uint64_t x;
@@ -155,7 +155,7 @@ TEST(matches_reference_model)
                 size_t len = 1 + (r.x >> 40) % 60;
                 size_t budget = (r.x >> 20) % 150;
                 char want[SLOTS + 1] = "";
-                bool used[SLOTS] = { 0 };
+                bool used[SLOTS] = {};
 
                 enqueue(slot, len, false);
                 model[slot].in = true;

@@ -19,7 +19,7 @@ static const char full[] =
 TEST(parses_all_keys)
 {
         struct tuning t;
-        struct err e = { 0 };
+        struct err e = {};
 
         ck_assert_int_eq(tuning_parse(&t, full, strlen(full), &e), 0);
         ck_assert(t.tcp_timeout == 15000 && t.push_pull_interval == 90000 && t.probe_timeout == 750);
@@ -99,7 +99,7 @@ TEST(parses_go_durations, .rows = ARRAY_LEN(durations))
 {
         char json[100];
         struct tuning t = { .probe_interval = 7 };
-        struct err e = { 0 };
+        struct err e = {};
         int r;
 
         (void)snprintf(json, sizeof(json), "{\"ProbeInterval\":\"%s\"}", durations[_i].text);
@@ -142,7 +142,7 @@ static const struct {
 TEST(error_message_names_the_problem, .rows = ARRAY_LEN(values))
 {
         struct tuning t = { .udp_buffer = 7 };
-        struct err e = { 0 };
+        struct err e = {};
         int r = tuning_parse(&t, values[_i].json, strlen(values[_i].json), &e);
 
         if (!values[_i].message) {

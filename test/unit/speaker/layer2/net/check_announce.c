@@ -464,7 +464,7 @@ TEST(other_interfaces_do_not_delay_primary, .rows = 4)
         struct fixture fx;
 
         for (unsigned all = 0; all < 2; all++) {
-                unsigned seen[N] = { 0 }, n_slow = 0;
+                unsigned seen[N] = {}, n_slow = 0;
 
                 fixture_init(&fx, 30000, 500);
                 fx.primary_iface = iface_counts[_i / 2];

@@ -30,7 +30,7 @@ static const struct {
         enum frame_result want;
         bool is_request, claims;
 } classify_cases[] = {
-        { "as it is", 0, 0, { 0 }, FRAME_OK, true, true },
+        { "as it is", 0, 0, {}, FRAME_OK, true, true },
         { "unicast to us (a reachability check)", 0, 6, { 2, 0, 0, 0, 0, 1 }, FRAME_OK, true, true },
         { "unicast to another", 0, 6, { 2, 0, 0, 0, 0, 2 }, FRAME_OTHER_HOST, false, false },
         { "to a multicast group", 0, 6, { 1, 0, 0x5e, 0, 0, 1 }, FRAME_OTHER_HOST, false, false },
@@ -42,14 +42,14 @@ static const struct {
         { "protocol type 0x0801", 16, 2, { 8, 1 }, FRAME_MALFORMED, false, false },
         { "protocol type high byte", 16, 1, { 0x86 }, FRAME_MALFORMED, false, false },
         { "hardware length 5", 18, 1, { 5 }, FRAME_MALFORMED, false, false },
-        { "hardware length 0", 18, 1, { 0 }, FRAME_MALFORMED, false, false },
+        { "hardware length 0", 18, 1, {}, FRAME_MALFORMED, false, false },
         { "protocol length 16", 19, 1, { 16 }, FRAME_MALFORMED, false, false },
         { "operation 0", 20, 2, { 0, 0 }, FRAME_IRRELEVANT, false, false },
         { "operation 2: a reply claims", 20, 2, { 0, 2 }, FRAME_OK, false, true },
         { "operation 3: reverse request", 20, 2, { 0, 3 }, FRAME_IRRELEVANT, false, false },
         { "operation 8: inverse request", 20, 2, { 0, 8 }, FRAME_IRRELEVANT, false, false },
         { "operation 257", 20, 2, { 1, 1 }, FRAME_IRRELEVANT, false, false },
-        { "sender hardware address zero", 22, 6, { 0 }, FRAME_BAD_SENDER, false, false },
+        { "sender hardware address zero", 22, 6, {}, FRAME_BAD_SENDER, false, false },
         { "sender hardware address broadcast", 22, 6, { 255, 255, 255, 255, 255, 255 }, FRAME_BAD_SENDER,
                 false, false },
         { "sender hardware address multicast", 22, 1, { 3 }, FRAME_BAD_SENDER, false, false },

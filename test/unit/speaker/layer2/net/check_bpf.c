@@ -101,7 +101,7 @@ static bool passes_ndp(
 static void build(
         struct bpf_socket_filter *f, enum ip_family family, const struct ip *ips, size_t n, size_t n_active)
 {
-        struct bpf_ranges vips = { .n = 0 }, active = { .n = 0 };
+        struct bpf_ranges vips = {}, active = {};
 
         for (size_t i = 0; i < n; i++) {
                 if (ips[i].family != family)
@@ -164,7 +164,7 @@ static const struct {
 
 TEST(arp_filter_accepts_every_vip, .rows = ARRAY_LEN(sets))
 {
-        struct ip *ips = calloc(MANY, sizeof(*ips)), none = { IP_V4, { 0 } }, far = { IP_V4, { 9, 9, 9, 9 } };
+        struct ip *ips = calloc(MANY, sizeof(*ips)), none = { IP_V4, {} }, far = { IP_V4, { 9, 9, 9, 9 } };
         struct rng rng = { (uint64_t)_i + 1 };
         struct bpf_socket_filter f;
         size_t n = sets[_i].n, leaks = 0;
@@ -269,7 +269,7 @@ TEST(boundary_addresses_match_exactly)
 TEST(arp_requests_pass_only_for_active_vips)
 {
         struct ip ips[] = { { IP_V4, { 10, 0, 0, 1 } }, { IP_V4, { 10, 0, 0, 9 } } };
-        struct ip far = { IP_V4, { 9, 9, 9, 9 } }, none = { IP_V4, { 0 } };
+        struct ip far = { IP_V4, { 9, 9, 9, 9 } }, none = { IP_V4, {} };
         struct bpf_socket_filter f;
 
         build(&f, IP_V4, ips, 2, 1);
@@ -317,7 +317,7 @@ TEST(other_family_is_ignored)
 TEST(fallback_accepts_all_arp_and_ndp)
 {
         struct ip a = { IP_V4, { 192, 0, 2, 1 } }, b = { IP_V6, { 0x20, [15] = 1 } };
-        uint8_t frame[NDP_FRAME_LEN] = { 0 };
+        uint8_t frame[NDP_FRAME_LEN] = {};
         struct bpf_socket_filter f;
 
         bpf_build_fallback(&f, IP_V4);

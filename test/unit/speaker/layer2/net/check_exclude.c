@@ -134,7 +134,7 @@ static struct exclude *exclude_of(const char *pattern, struct err *e)
 TEST(patterns_match_like_go, .rows = ARRAY_LEN(match_cases))
 {
         CLEANUP(exclude_freep) struct exclude *x = nullptr;
-        struct err e = { 0 };
+        struct err e = {};
 
         x = exclude_of(match_cases[_i].pattern, &e);
         ck_assert_msg(x != nullptr, "%s: %s", match_cases[_i].pattern, e.text);
@@ -168,7 +168,7 @@ static const char *const bad_patterns[] = {
 
 TEST(invalid_pattern_is_rejected, .rows = ARRAY_LEN(bad_patterns))
 {
-        struct err e = { 0 };
+        struct err e = {};
         struct exclude *x = exclude_of(bad_patterns[_i], &e);
 
         ck_assert_msg(!x, "%s was taken", bad_patterns[_i]);
@@ -188,7 +188,7 @@ TEST(default_list_excludes_virtual_interfaces)
                 "cni0" };
         static const char *const out[] = { "eth0", "ens3", "bond0", "br0", "eth0.10", "lo1", "wlan0" };
         CLEANUP(exclude_freep) struct exclude *x = nullptr;
-        struct err e = { 0 };
+        struct err e = {};
 
         ck_assert_int_eq(exclude_parse(&x, yaml, strlen(yaml), &e), 0);
         for (size_t i = 0; i < ARRAY_LEN(in); i++)
@@ -219,7 +219,7 @@ static const struct {
 TEST(validates_file_structure, .rows = ARRAY_LEN(file_cases))
 {
         CLEANUP(exclude_freep) struct exclude *x = nullptr;
-        struct err e = { 0 };
+        struct err e = {};
         int r = exclude_parse(&x, file_cases[_i].yaml, strlen(file_cases[_i].yaml), &e);
 
         ck_assert_msg(r == file_cases[_i].want, "\"%s\": got %d, %s", file_cases[_i].yaml, r, e.text);
@@ -233,7 +233,7 @@ TEST(enforces_count_and_length_limits)
         static char yaml[EXCLUDE_COUNT_MAX * 8 + EXCLUDE_PATTERN_MAX * 2];
         CLEANUP(exclude_freep) struct exclude *x = nullptr;
         size_t len = strlen("announcedInterfacesToExclude:\n");
-        struct err e = { 0 };
+        struct err e = {};
 
         memcpy(yaml, "announcedInterfacesToExclude:\n", len);
         for (unsigned i = 0; i < EXCLUDE_COUNT_MAX; i++, len += 4)
@@ -256,7 +256,7 @@ TEST(match_limit_counts_as_excluded)
 {
         CLEANUP(exclude_freep) struct exclude *x = nullptr;
         char full[EXCLUDE_PATTERN_MAX + 1];
-        struct err e = { 0 };
+        struct err e = {};
 
         for (size_t i = 0; i < EXCLUDE_PATTERN_MAX; i += 4)
                 memcpy(full + i, i + 4 < EXCLUDE_PATTERN_MAX ? "a?.*" : "[bc]", 5);
@@ -276,7 +276,7 @@ TEST(accepts_same_yaml_as_metallb)
         static const char yaml[] = "announcedinterfacestoExclude: ['^lo$', 57, true, '^[[:word:]]+x$']\n";
         static const char *const names[] = { "lo", "eth57", "istrue", "a_x" };
         struct exclude *x = nullptr;
-        struct err e = { 0 };
+        struct err e = {};
 
         ck_assert_int_eq(exclude_parse(&x, yaml, strlen(yaml), &e), 0);
         for (size_t i = 0; i < ARRAY_LEN(names); i++)

@@ -114,7 +114,7 @@ static void put_link(struct nl_builder *n, uint16_t message, struct iface f)
                         text(n, IFLA_INFO_KIND, f.kind);
                 if (f.vlan) {
                         struct rtattr inner = { .rta_type = IFLA_VLAN_ID, .rta_len = sizeof(inner) + 2 };
-                        uint8_t data[8] = { 0 };
+                        uint8_t data[8] = {};
 
                         memcpy(data, &inner, sizeof(inner));
                         memcpy(data + sizeof(inner), &f.vlan, 2);
@@ -172,7 +172,7 @@ static struct linktab_result apply(struct linktab *t, struct nl_builder *n)
 TEST(tracks_added_changed_and_deleted_links)
 {
         struct linktab *t = new_table();
-        struct nl_builder n = { .len = 0 };
+        struct nl_builder n = {};
 
         put_link(&n, RTM_NEWLINK, (struct iface){ .index = 5, .name = "eth1", .flags = UP });
         put_link(&n, RTM_NEWLINK, (struct iface){ .index = 2, .name = "eth0", .flags = UP });
@@ -223,7 +223,7 @@ TEST(carrier_flap_and_notify_change_notify_seq)
                 { 4, 0, false } };
         struct linktab *t = new_table();
         struct iface f = { .index = 2, .name = "eth0", .flags = UP, .ups = 3 };
-        struct nl_builder n = { .len = 0 };
+        struct nl_builder n = {};
 
         put_link(&n, RTM_NEWLINK, f);
         (void)apply(t, &n);
@@ -274,7 +274,7 @@ static const struct {
 TEST(notify_propagates_to_bridge_and_upper_links, .rows = ARRAY_LEN(stack_cases))
 {
         struct linktab *t = new_table();
-        struct nl_builder n = { .len = 0 };
+        struct nl_builder n = {};
         char notified[200] = "";
         size_t len = 0;
 
@@ -335,7 +335,7 @@ TEST(classifies_link_kinds, .rows = ARRAY_LEN(kind_cases))
 {
         struct linktab *t = new_table();
         struct iface f = kind_cases[_i].f;
-        struct nl_builder n = { .len = 0 };
+        struct nl_builder n = {};
         const struct linktab_link *l;
 
         f.index = 4;
@@ -361,7 +361,7 @@ TEST(bond_announces_again_if_a_member_with_its_own_mac_is_lost, .rows = 2)
                 .slave_kind = "bond",
                 .mac_last = _i ? 4 : 3 };
         struct linktab *t = new_table();
-        struct nl_builder n = { .len = 0 };
+        struct nl_builder n = {};
 
         put_link(&n, RTM_NEWLINK, (struct iface){ .index = 9, .name = "bond0", .flags = UP, .mac_last = 3 });
         put_link(&n, RTM_NEWLINK, slave);
@@ -386,7 +386,7 @@ TEST(bond_announces_again_if_a_member_with_its_own_mac_is_lost, .rows = 2)
 TEST(detects_bond_member_with_own_mac)
 {
         struct linktab *t = new_table();
-        struct nl_builder n = { .len = 0 };
+        struct nl_builder n = {};
         struct iface slave = { .index = 2, .name = "eth0", .flags = UP, .master = 9, .slave_kind = "bond" };
 
         put_link(&n, RTM_NEWLINK, slave);
@@ -414,7 +414,7 @@ TEST(detects_bond_member_with_own_mac)
 TEST(tracks_addresses_and_subnets)
 {
         struct linktab *t = new_table();
-        struct nl_builder n = { .len = 0 };
+        struct nl_builder n = {};
         struct ip a = literal_ip("192.0.2.5"), in = literal_ip("192.0.2.200"), out = literal_ip("192.0.3.1"),
                   six = literal_ip("fd00::5");
         struct ip six_in = literal_ip("fd00::ffff"), peer = literal_ip("10.0.0.9"),
@@ -465,7 +465,7 @@ static void put_route(struct nl_builder *n, uint8_t type, uint32_t oif)
 
 TEST(route_gives_type_length_and_ifindex)
 {
-        struct nl_builder n = { .len = 0 };
+        struct nl_builder n = {};
 
         put_route(&n, RTN_LOCAL, 7);
         ck_assert_uint_eq(linktab_parse_route(n.b, n.len).type, RTN_LOCAL);
@@ -491,7 +491,7 @@ TEST(route_gives_type_length_and_ifindex)
 TEST(addresses_are_stored_only_for_usable_links)
 {
         struct linktab *t = new_table();
-        struct nl_builder n = { .len = 0 };
+        struct nl_builder n = {};
         struct ip ip = literal_ip("192.0.2.5");
 
         put_link(
@@ -514,7 +514,7 @@ TEST(addresses_are_stored_only_for_usable_links)
 TEST(addresses_are_bounded)
 {
         struct linktab *t = new_table();
-        struct nl_builder n = { .len = 0 };
+        struct nl_builder n = {};
 
         put_link(&n, RTM_NEWLINK, (struct iface){ .index = 2, .name = "eth0", .flags = UP });
         (void)apply(t, &n);
@@ -534,7 +534,7 @@ TEST(addresses_are_bounded)
 TEST(sweep_removes_entries_missing_from_dump)
 {
         struct linktab *t = new_table();
-        struct nl_builder n = { .len = 0 };
+        struct nl_builder n = {};
         struct ip kept = literal_ip("192.0.2.5"), removed = literal_ip("192.0.2.6");
 
         for (int i = 2; i < 5; i++)
@@ -570,17 +570,17 @@ static const struct {
         { "disturbed dump", NLMSG_DONE, NLM_F_MULTI | NLM_F_DUMP_INTR, 0,
                 { .dump_done = true, .needs_dump = true } },
         { "refusal", NLMSG_ERROR, 0, -EPERM, { .error = -EPERM } },
-        { "acknowledgement", NLMSG_ERROR, 0, 0, { .dump_done = false } },
-        { "error that is none", NLMSG_ERROR, 0, 77, { .dump_done = false } },
+        { "acknowledgement", NLMSG_ERROR, 0, 0, {} },
+        { "error that is none", NLMSG_ERROR, 0, 77, {} },
         { "overrun", NLMSG_OVERRUN, 0, 0, { .needs_dump = true } },
-        { "other", RTM_NEWROUTE, 0, 0, { .dump_done = false } },
+        { "other", RTM_NEWROUTE, 0, 0, {} },
 };
 
 TEST(reports_dump_end_and_errors, .rows = ARRAY_LEN(result_cases))
 {
         struct linktab *t = new_table();
         struct linktab_result got, want = result_cases[_i].want;
-        struct nl_builder n = { .len = 0 };
+        struct nl_builder n = {};
 
         put_done(&n, result_cases[_i].type, result_cases[_i].flags, result_cases[_i].code);
         got = apply(t, &n);
@@ -595,7 +595,7 @@ TEST(reports_dump_end_and_errors, .rows = ARRAY_LEN(result_cases))
 TEST(bridge_messages_are_ignored)
 {
         struct linktab *t = new_table();
-        struct nl_builder n = { .len = 0 };
+        struct nl_builder n = {};
 
         put_link(&n, RTM_NEWLINK, (struct iface){ .index = 2, .name = "eth0", .flags = UP });
         (void)apply(t, &n);
@@ -612,7 +612,7 @@ TEST(wireless_messages_are_ignored)
 {
         struct ifinfomsg body = { .ifi_index = 2, .ifi_flags = UP, .ifi_type = ARPHRD_ETHER };
         struct linktab *t = new_table();
-        struct nl_builder n = { .len = 0 };
+        struct nl_builder n = {};
 
         put_link(&n, RTM_NEWLINK, (struct iface){ .index = 2, .name = "wlan0", .flags = UP });
         (void)apply(t, &n);
@@ -644,7 +644,7 @@ static size_t put_typical_dump(struct nl_builder *n)
 TEST(corrupt_messages_stay_in_bounds)
 {
         static const uint8_t edge_values[] = { 0, 1, 3, 4, 15, 16, 0x7f, 0xff };
-        struct nl_builder n = { .len = 0 };
+        struct nl_builder n = {};
         size_t len = put_typical_dump(&n);
 
         for (size_t i = 0; i <= len; i++) {
@@ -679,7 +679,7 @@ static const struct {
 TEST(validates_name_length, .rows = ARRAY_LEN(name_cases))
 {
         struct linktab *t = new_table();
-        struct nl_builder n = { .len = 0 };
+        struct nl_builder n = {};
 
         put_link(
                 &n, RTM_NEWLINK, (struct iface){ .index = 2, .name = name_cases[_i].interface, .flags = UP });
@@ -692,7 +692,7 @@ TEST(validates_name_length, .rows = ARRAY_LEN(name_cases))
 TEST(table_grows_for_many_links)
 {
         CLEANUP(linktab_freep) struct linktab *t = linktab_new();
-        struct nl_builder n = { .len = 0 };
+        struct nl_builder n = {};
 
         for (int i = 1; i < 40; i++)
                 put_link(&n, RTM_NEWLINK, (struct iface){ .index = i, .name = "eth0", .flags = UP });

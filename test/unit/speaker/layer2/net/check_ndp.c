@@ -26,7 +26,7 @@ static const uint8_t solicit[] = {
 static void fix_checksum(uint8_t *frame)
 {
         size_t len = (size_t)frame[18] << 8 | frame[19];
-        uint8_t all[40 + 2048] = { 0 };
+        uint8_t all[40 + 2048] = {};
         uint64_t sum = 0;
 
         memset(frame + 56, 0, 2);
@@ -52,7 +52,7 @@ static const struct {
         bool wrong_sum;
         enum frame_result want;
 } classify_cases[] = {
-        { "as it is", 0, 0, { 0 }, false, FRAME_OK },
+        { "as it is", 0, 0, {}, false, FRAME_OK },
         { "unicast (a reachability probe)", 0, 6, { 2, 0, 0, 0, 0, 1 }, false, FRAME_OK },
         { "unicast to another", 0, 6, { 2, 0, 0, 0, 0, 2 }, false, FRAME_OTHER_HOST },
         { "ethertype IPv4", 12, 2, { 8, 0 }, false, FRAME_MALFORMED },
@@ -61,7 +61,7 @@ static const struct {
         { "length 23", 18, 2, { 0, 23 }, false, FRAME_MALFORMED },
         { "length beyond the frame", 18, 2, { 0, 200 }, false, FRAME_MALFORMED },
         { "fragment header", 20, 1, { 44 }, false, FRAME_MALFORMED },
-        { "hop-by-hop options", 20, 1, { 0 }, false, FRAME_MALFORMED },
+        { "hop-by-hop options", 20, 1, {}, false, FRAME_MALFORMED },
         { "hop limit 254", 21, 1, { 254 }, false, FRAME_MALFORMED },
         { "hop limit 64", 21, 1, { 64 }, false, FRAME_MALFORMED },
         { "multicast source", 22, 1, { 0xff }, false, FRAME_MALFORMED },
@@ -74,20 +74,20 @@ static const struct {
         { "checksum wrong", 62, 2, { 0x20, 2 }, true, FRAME_MALFORMED },
         { "reserved bits are ignored", 58, 4, { 0xff, 0xff, 0xff, 0xff }, false, FRAME_OK },
         { "multicast target", 62, 1, { 0xff }, false, FRAME_MALFORMED },
-        { "option length 0", 79, 1, { 0 }, false, FRAME_MALFORMED },
+        { "option length 0", 79, 1, {}, false, FRAME_MALFORMED },
         { "option past the end", 79, 1, { 2 }, false, FRAME_MALFORMED },
         { "unknown option is skipped", 78, 2, { 200, 1 }, false, FRAME_OK },
         { "nonce option is skipped", 78, 2, { 14, 1 }, false, FRAME_OK },
-        { "link-layer address zero", 80, 6, { 0 }, false, FRAME_BAD_SENDER },
+        { "link-layer address zero", 80, 6, {}, false, FRAME_BAD_SENDER },
         { "link-layer address multicast", 80, 1, { 1 }, false, FRAME_BAD_SENDER },
         { "link-layer address ours", 80, 6, { 2, 0, 0, 0, 0, 1 }, false, FRAME_BAD_SENDER },
         { "Ethernet source ours", 6, 6, { 2, 0, 0, 0, 0, 1 }, false, FRAME_BAD_SENDER },
-        { "probe with a source link-layer address", 22, 16, { 0 }, false, FRAME_MALFORMED },
+        { "probe with a source link-layer address", 22, 16, {}, false, FRAME_MALFORMED },
 };
 
 TEST(classifies_solicitations, .rows = ARRAY_LEN(classify_cases))
 {
-        uint8_t frame[ROOM] = { 0 };
+        uint8_t frame[ROOM] = {};
         struct frame_info h = { .target = { .family = 99 } };
         enum frame_result got;
 
@@ -229,7 +229,7 @@ TEST(truncated_frame_is_rejected)
 TEST(options_must_fill_payload_exactly)
 {
         for (unsigned extra = 0; extra <= 32; extra++) {
-                uint8_t frame[ROOM] = { 0 };
+                uint8_t frame[ROOM] = {};
                 struct ndp_msg m;
 
                 memcpy(frame, solicit, sizeof(solicit));
@@ -258,7 +258,7 @@ TEST(padding_is_ignored)
 
 TEST(long_link_layer_address_is_rejected)
 {
-        uint8_t frame[ROOM] = { 0 };
+        uint8_t frame[ROOM] = {};
         struct ndp_msg m;
 
         /* A 14-byte address (InfiniBand uses 20) is not an Ethernet address. */

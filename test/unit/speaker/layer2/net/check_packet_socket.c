@@ -41,7 +41,7 @@ static void on_closed(void *ctx)
 
 static void open_and_close(enum ip_family family, uint32_t buffer_bytes)
 {
-        struct packet_socket_batcher batcher = { .opens = nullptr };
+        struct packet_socket_batcher batcher = {};
         struct bpf_socket_filter filter;
         bool has_state = false;
         struct packet_socket_conf conf = { .batcher = &batcher,

@@ -210,7 +210,7 @@ TEST(own_address_is_the_source_if_it_fits, .rows = 4)
                 { "2001:db8::1", "192.0.2.9", "192.0.2.200" },
                 { "192.0.2.1", "192.0.2.1", "192.0.2.200" },
         };
-        struct linktab_addr addrs[ARRAY_LEN(addresses)] = { 0 };
+        struct linktab_addr addrs[ARRAY_LEN(addresses)] = {};
         const struct linktab_link l = { .addrs = addrs, .n_addrs = ARRAY_LEN(addrs) };
         char text[IP_TEXT_MAX];
         struct ip own, to;

@@ -14,7 +14,7 @@
 /* Builds a list from text such as "n1 n2:eth0,eth1". Interns the list in @table unless that is nullptr. */
 static struct candidate_list *list_of(struct candidate_list_table *table, const char *text)
 {
-        struct candidate_list_entry entries[8] = { 0 };
+        struct candidate_list_entry entries[8] = {};
         const char *names[8][4];
         char *copy = strdup(text), *save, *more;
         struct candidate_list *l;
@@ -50,7 +50,7 @@ static const struct {
 
 TEST(equal_lists_are_interned, .rows = ARRAY_LEN(differences))
 {
-        struct candidate_list_table table = { 0 };
+        struct candidate_list_table table = {};
         struct candidate_list *a = list_of(&table, differences[_i].one),
                               *b = list_of(&table, differences[_i].other);
         struct candidate_list *again = list_of(&table, differences[_i].one),
@@ -81,7 +81,7 @@ TEST(empty_list_is_null)
 
 TEST(unreferenced_lists_are_freed)
 {
-        struct candidate_list_table table = { 0 };
+        struct candidate_list_table table = {};
         struct candidate_list *kept = list_of(&table, "kept");
         char name[16];
 
@@ -120,7 +120,7 @@ static void consumer_thread(void *arg)
 TEST(lists_are_shared_between_threads)
 {
         _Atomic(struct candidate_list *) box = nullptr;
-        struct candidate_list_table table = { 0 };
+        struct candidate_list_table table = {};
         uv_thread_t thread;
         char name[16];
 

@@ -88,7 +88,7 @@ TEST(lost_bind_address_is_reported_until_it_returns, .rows = 2)
         const char *address = _i ? "fd00::1" : "10.0.0.1", *options = _i ? "nodad" : "scope global";
         struct dataplane_member self = members[0];
         const struct dataplane_event ev = { .type = DATAPLANE_MEMBERS, .members = &self, .n_members = 1 };
-        struct fixture r = { .n_reports = 0 };
+        struct fixture r = {};
 
         ck_assert(lan_new());
         lan_veth("a0", "b0", 0);
@@ -215,7 +215,7 @@ TEST(reports_fitness_and_settings, .rows = 2)
                 .unchecked = { { IP_V4, { 192, 0, 2, 8 } } },
                 .n_unchecked = 1 };
         const struct dataplane_event status = { .type = DATAPLANE_NODE_STATUS, .node_status = &self };
-        struct fixture r = { .n_reports = 0 };
+        struct fixture r = {};
         const struct l2report_conf conf = { .loop = &r.loop,
                 .memberlist = true,
                 .any_subnet = true,
@@ -403,7 +403,7 @@ TEST(detects_kernel_arp_replies)
                 { .name = "a0", .up = true, .subnets = &lan, .n_subnets = 1 },
                 { .name = "br0", .up = true, .subnets = &containers, .n_subnets = 1 }
         };
-        struct fixture r = { .n_reports = 0 };
+        struct fixture r = {};
         struct l2report_conf conf = { .loop = &r.loop, .unannounced_ips = unannounced_ips, .ctx = &r };
         char path[] = "/tmp/check_selfreport.XXXXXX";
         int log_fd = mkstemp(path);
@@ -477,7 +477,7 @@ TEST(ip_that_may_be_floating_is_reported_only_for_ipvs, .rows = ARRAY_LEN(floati
 {
         struct ip_prefix subnet;
         const struct link_state_iface a0 = { .name = "a0", .up = true, .subnets = &subnet, .n_subnets = 1 };
-        struct fixture r = { .n_reports = 0 };
+        struct fixture r = {};
         struct l2report_conf conf = { .loop = &r.loop,
                 .unannounced_ips = unannounced_ips,
                 .is_selftest_off = floating_cases[_i].is_selftest_off };
@@ -513,7 +513,7 @@ TEST(ip_that_may_be_floating_is_reported_only_for_ipvs, .rows = ARRAY_LEN(floati
 
 TEST(reports_without_memberlist)
 {
-        struct dataplane_node_status self = { .joined = false };
+        struct dataplane_node_status self = {};
         struct fixture r;
 
         fixture_init(&r, false);

@@ -34,7 +34,7 @@ static const struct {
         const char *const addrs[6]; /* Pairs of interface name and address. */
         const char *want;
 } addr_cases[] = {
-        { "none", { nullptr }, "" },
+        { "none", {}, "" },
         { "kube-proxy's", { "kube-ipvs0", "192.0.2.1", "kube-ipvs0", "192.0.2.2" },
                 "192.0.2.1 kube-ipvs0, 192.0.2.2 kube-ipvs0, " },
         { "by hand", { "eth1.4000", "192.0.2.1" }, "192.0.2.1 eth1.4000, " },
@@ -52,8 +52,8 @@ static void add(struct strictarp *s, const char *iface, const char *text)
 
 TEST(records_addresses_except_on_loopback, .rows = ARRAY_LEN(addr_cases))
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
-        struct strictarp s = { .n = 0 }, none = { .n = 0 };
+        CLEANUP(buf_fini) struct buf b = {};
+        struct strictarp s = {}, none = {};
         char ip[IP_TEXT_MAX];
 
         for (size_t i = 0; i < ARRAY_LEN(addr_cases[0].addrs) && addr_cases[_i].addrs[i]; i += 2)

@@ -498,7 +498,7 @@ TEST(status_updates_trigger_no_election)
         static struct view_script w;
         char json[512];
 
-        w = (struct view_script){ 0 };
+        w = (struct view_script){};
         start(&w, 0);
         (void)snprintf(json, sizeof(json), pool_json, 1, 1);
         view_script_put(&w, VIEW_SCRIPT_POOL, json);
@@ -588,7 +588,7 @@ TEST(address_that_returns_before_the_report_stays_announced)
         static struct view_script w;
         unsigned n = 0;
 
-        w = (struct view_script){ 0 };
+        w = (struct view_script){};
         start(&w, 0);
         run_script(&w, lines, ARRAY_LEN(lines), "");
         ck_assert(!view_script_batch(&w, 0, count_withdrawals, &n));
@@ -604,7 +604,7 @@ TEST(counts_by_reason)
         static struct view_script w;
         struct l2view_counts c;
 
-        w = (struct view_script){ 0 };
+        w = (struct view_script){};
         start(&w, 0);
         view_script_exec(&w, "basic", "");
         view_script_exec(&w, "svc a 192.168.1.200", "");
@@ -649,7 +649,7 @@ TEST(lists_inactive_vips)
         static struct view_script w;
         struct ip ips[4], want;
 
-        w = (struct view_script){ 0 };
+        w = (struct view_script){};
         start(&w, 0);
         view_script_exec(&w, "basic", "");
         view_script_exec(&w, "svc a 192.168.1.200,2001:db8::1", "");
@@ -672,7 +672,7 @@ TEST(vip_that_is_only_routed_is_not_inactive)
         static struct view_script w;
         struct ip ips[4];
 
-        w = (struct view_script){ 0 };
+        w = (struct view_script){};
         start(&w, 0);
         view_script_exec(&w, "node n1", "");
         view_script_exec(&w, "pool p 10.4.11.0/24", "");
@@ -778,7 +778,7 @@ TEST(history_does_not_matter, .rows = 4)
         struct rng rng = { (uint64_t)_i + 100 };
         char line[512];
 
-        w = (struct view_script){ 0 };
+        w = (struct view_script){};
         start(&w, 0);
         for (unsigned step = 0; step < 1500; step++) {
                 random_line(&rng, &w, line, sizeof(line));

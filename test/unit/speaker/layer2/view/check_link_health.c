@@ -109,7 +109,7 @@ static size_t parse_links(const char *spec, struct link_state_iface links[static
 TEST(state_follows_interface_changes, .rows = ARRAY_LEN(cases))
 {
         const char *const *only = &cases[_i].only;
-        struct link_health t = { .n = 0 };
+        struct link_health t = {};
 
         ck_assert_int_eq(link_health_state(&t, &vip, only, *only != nullptr), LINK_STATE_USABLE);
         ck_assert_uint_eq(link_health_deadline(&t), UINT64_MAX);
@@ -136,7 +136,7 @@ TEST(state_follows_interface_changes, .rows = ARRAY_LEN(cases))
 TEST(removed_interfaces_are_bounded)
 {
         struct link_state_iface l = { .arp = LINK_STATE_USABLE };
-        struct link_health t = { .n = 0 };
+        struct link_health t = {};
 
         for (unsigned i = 0; i < 1000; i++) {
                 (void)snprintf(l.name, sizeof(l.name), "br-%u", i);
@@ -160,7 +160,7 @@ TEST(two_interfaces_may_have_the_same_name)
                 { .name = "eth0", .index = 3, .arp = LINK_STATE_NO_CARRIER },
                 { .name = "br0", .index = 4, .arp = LINK_STATE_USABLE },
         };
-        struct link_health health = { .n = 0 };
+        struct link_health health = {};
 
         link_health_set(&health, &before, 1, 0);
         link_health_set(&health, after, ARRAY_LEN(after), 10);

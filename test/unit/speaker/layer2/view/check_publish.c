@@ -22,7 +22,7 @@ static const struct {
 TEST(full_set_replaces_queued_sets, .rows = ARRAY_LEN(queues))
 {
         CLEANUP(desired_freep) struct desired *first = nullptr;
-        CLEANUP(buf_fini) struct buf got = BUF_INIT;
+        CLEANUP(buf_fini) struct buf got = {};
 
         for (uint8_t i = 0; queues[_i].published[i]; i++) {
                 struct desired *d = nullptr;
@@ -271,7 +271,7 @@ TEST(failover_follows_partial_sets, .rows = 10)
 {
         static const char *const orders[] = { nullptr, "n0,n1,n2", "n1,n2,n0", "n2,n0,n1", "n0,n2,n1" };
         static struct failover_fixture w;
-        const char *order[VIPS] = { nullptr };
+        const char *order[VIPS] = {};
         struct rng rng = { (uint64_t)_i };
         char ip[32];
 
@@ -282,7 +282,7 @@ TEST(failover_follows_partial_sets, .rows = 10)
         failover_fixture_measure(&w);
         w.partial = true;
         for (unsigned step = 1; step <= 100; step++) {
-                CLEANUP(buf_fini) struct buf all = BUF_INIT;
+                CLEANUP(buf_fini) struct buf all = {};
                 bool died = step >= 55;
 
                 if (step == 55)
@@ -431,7 +431,7 @@ TEST(candidates_tell_whether_their_node_is_draining)
         view_script_exec(&w, "node n3 ready", "");
         for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
                 CLEANUP(desired_freep) struct desired *d = published_after(&w, steps[i].line);
-                CLEANUP(buf_fini) struct buf b = BUF_INIT;
+                CLEANUP(buf_fini) struct buf b = {};
 
                 ck_assert_str_eq(draining_candidates(d, &b), steps[i].draining);
         }
@@ -500,7 +500,7 @@ TEST(new_vip_without_endpoints_is_only_probed, .rows = 2 * ARRAY_LEN(new_vips))
         (void)desired_free(published_after(&w, "basic"));
         for (size_t i = 0; new_vips[k].steps[i].line; i++) {
                 CLEANUP(desired_freep) struct desired *d = published_after(&w, new_vips[k].steps[i].line);
-                CLEANUP(buf_fini) struct buf b = BUF_INIT;
+                CLEANUP(buf_fini) struct buf b = {};
 
                 if (new_vips[k].steps[i].use)
                         ck_assert_str_eq(use_of_first_vip(d, &b), new_vips[k].steps[i].use);

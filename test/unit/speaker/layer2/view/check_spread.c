@@ -79,7 +79,7 @@ struct test_service {
 
 static void put_service(struct test_service s)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         buf_addf(&b,
                 "{\"metadata\":{\"name\":\"s%02u\",\"namespace\":\"%s\",\"creationTimestamp\":\"%u-01-01T00:00:00Z\","
@@ -97,7 +97,7 @@ static void put_service(struct test_service s)
 /* Gives the Service an endpoint on each of n1 to n6 whose bit is set in @nodes. */
 static void put_endpoints(unsigned id, unsigned nodes)
 {
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(buf_fini) struct buf b = {};
 
         for (unsigned i = 1; i <= 6; i++)
                 buf_addf(&b, " n%u=%s", i, nodes >> i & 1 ? "ready" : "no");
@@ -219,7 +219,7 @@ TEST(switch_applies_at_once_to_both_families)
 
 static void assert_bound(const struct elect_order *orders, size_t n_nodes, size_t lost)
 {
-        size_t loads[64] = { 0 }, n = n_nodes - (lost < n_nodes);
+        size_t loads[64] = {}, n = n_nodes - (lost < n_nodes);
 
         for (size_t k = 0; k < SPREAD_MEMBERS_MAX; k++)
                 if (++loads[orders[k].nodes[orders[k].nodes[0] == lost]] > (k + n) / n)
