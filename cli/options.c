@@ -554,7 +554,7 @@ void cli_options_help(struct buf *out, enum cli_command c, const char *program)
 
 /* ---- Shell completion ---- */
 
-int cli_options_completion_script(struct buf *out, const char *shell, const char *program, struct err *e)
+int cli_options_completion_script(struct buf *out, const char *shell, const char *, struct err *e)
 {
         static const char bash[] =
                 "# bash completion for kubectl-metallb. For `kubectl metallb` itself, with kubectl 1.26 or later:\n"
@@ -578,7 +578,6 @@ int cli_options_completion_script(struct buf *out, const char *shell, const char
                 "complete -c kubectl-metallb -a '(kubectl-metallb __complete (commandline -opc)[2..-1] "
                 "(commandline -ct) 2>/dev/null | string match -v \":*\")'\n";
 
-        (void)program;
         if (shell && strcmp(shell, "bash") == 0)
                 buf_adds(out, bash);
         else if (shell && strcmp(shell, "zsh") == 0)

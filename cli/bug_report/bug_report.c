@@ -598,9 +598,9 @@ static int collect(struct bug_report *b, struct err *e)
         return 0;
 }
 
-static void on_closed(void *ctx)
+static void on_closed(void *)
 {
-        (void)ctx; /* The event loop exits once the client is closed. */
+        /* The event loop exits once the client is closed. */
 }
 
 static int connect_and_collect(struct bug_report *b, struct err *e)

@@ -177,13 +177,12 @@ static int check_announcements(struct check_report *c)
 }
 
 int cli_cmd_check(
-        struct cli_output *out, struct model *m, const struct cli_check_probes *probes, struct err *e)
+        struct cli_output *out, struct model *m, const struct cli_check_probes *probes, struct err *)
 {
         struct check_report c = { .model = m,
 
                 .not_installed = m->snap->lists[SNAP_POOL].state == SNAP_NOT_SERVED };
 
-        (void)e;
         if (c.not_installed)
                 check_add_row(&c, CHECK_OK, "installation", "not installed yet; checking the prerequisites");
         else

@@ -225,13 +225,12 @@ static void print_notes(struct cli_output *out, struct model *m)
                 list_set_aside(out, nullptr, m, o);
 }
 
-int cli_cmd_pools(struct cli_output *out, struct model *m, struct err *e)
+int cli_cmd_pools(struct cli_output *out, struct model *m, struct err *)
 {
         struct cli_table table = CLI_TABLE_INIT(out);
         struct ipam_pool_info info;
         int r = model_simulate_allocation(m);
 
-        (void)e;
         if (r < 0)
                 return r;
         if (cli_is_document(out)) {

@@ -210,12 +210,11 @@ void cli_encode_speakers(struct encode_doc *d, struct model *m)
         encode_close(d, ']');
 }
 
-int cli_cmd_speakers(struct cli_output *out, struct model *m, struct err *e)
+int cli_cmd_speakers(struct cli_output *out, struct model *m, struct err *)
 {
         static const char *const names[] = { "NODE", "SPEAKER", "VERSION", "MEMBERS", "INTERFACES", "POD" };
         struct cli_table table = CLI_TABLE_INIT(out);
 
-        (void)e;
         if (cli_is_document(out)) {
                 struct encode_doc d = { .first = true };
 

@@ -80,9 +80,9 @@ struct fetch_state {
 
 static void advance(struct fetch_state *f);
 
-static void on_kube_closed(void *ctx)
+static void on_kube_closed(void *)
 {
-        (void)ctx; /* Nothing to do: the event loop exits once the client is closed. */
+        /* Nothing to do: the event loop exits once the client is closed. */
 }
 
 static void finish(struct fetch_state *f, int code)

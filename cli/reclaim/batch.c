@@ -58,9 +58,9 @@ static void on_done(void *ctx, const struct kube_response *res)
         send_next(lane);
 }
 
-static void on_closed(void *ctx)
+static void on_closed(void *)
 {
-        (void)ctx; /* The event loop exits once the client is closed. */
+        /* The event loop exits once the client is closed. */
 }
 
 static void run(struct batch_state *s, uv_loop_t *loop)

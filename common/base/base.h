@@ -9,7 +9,6 @@
 #define CLEANUP(fn)       __attribute__((cleanup(fn)))
 #define MUST_CHECK        __attribute__((warn_unused_result))
 #define PRINTF_LIKE(f, a) __attribute__((format(printf, f, a)))
-#define UNUSED            __attribute__((unused))
 #define ARRAY_LEN(a)      (sizeof(a) / sizeof((a)[0]))
 #ifndef MIN /* <uv.h> includes <sys/param.h>, which also defines MIN and MAX. */
 /* MIN and MAX evaluate one argument twice, so do not pass function calls. */
@@ -30,7 +29,7 @@
 
 /* Given a destructor "T *fn(T *)", defines "void fnp(T **)" for use as CLEANUP(fnp). */
 #define DEFINE_CLEANUP(T, fn) \
-        static inline UNUSED void fn##p(T **p) \
+        [[maybe_unused]] static inline void fn##p(T **p) \
         { \
                 *p = fn(*p); \
         } \

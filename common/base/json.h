@@ -23,7 +23,7 @@ int json_parse(cJSON **ret, const char *bytes, size_t len) MUST_CHECK;
 size_t json_count_values(const char *bytes, size_t len);
 /* Parses one or more concatenated JSON documents, optionally separated by whitespace, into a JSON array. */
 int json_parse_all(cJSON **ret, const char *bytes, size_t len) MUST_CHECK;
-static inline UNUSED void json_deletep(cJSON **p)
+static inline void json_deletep(cJSON **p)
 {
         cJSON_Delete(*p);
         *p = nullptr;
@@ -31,7 +31,7 @@ static inline UNUSED void json_deletep(cJSON **p)
 
 /* Returns the index of the first NUL, quote, backslash, brace or bracket at or after @i, or @len if there is
  * none. Lets a scanner skip the ordinary bytes that make up most of the input. */
-static inline UNUSED size_t json_next_delimiter(const char *p, size_t i, size_t len)
+static inline size_t json_next_delimiter(const char *p, size_t i, size_t len)
 {
         static const bool is_delimiter[256] = { ['\0'] = true,
                 ['"'] = true,

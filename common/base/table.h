@@ -6,7 +6,7 @@
  * the low bits. uthash's default hash is not used because its switch fall-throughs trigger clang warnings. */
 #include "common/base/alloc.h"
 
-static inline UNUSED unsigned table_hash(const void *key, size_t len)
+static inline unsigned table_hash(const void *key, size_t len)
 {
         const uint8_t *p = key;
         uint32_t h = 2166136261u;

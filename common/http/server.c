@@ -143,7 +143,7 @@ static void accept_connection(struct http_server *s, int fd)
                 series_add(s->m_drops[HTTP_DROP_REFUSED], 1);
 }
 
-static void on_connection(uv_poll_t *h, int status, int events UNUSED)
+static void on_connection(uv_poll_t *h, int status, int)
 {
         struct http_server *s = h->data;
 

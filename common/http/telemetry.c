@@ -187,7 +187,7 @@ static void on_authz_result(void *ctx, enum authz_result result)
         free(scrape);
 }
 
-static void on_metrics_abort(void *ctx UNUSED, struct http_server_request *r)
+static void on_metrics_abort(void *, struct http_server_request *r)
 {
         struct telemetry_scrape *scrape = http_server_user_data(r);
 

@@ -113,7 +113,7 @@ static int openssl_error(struct err *e, int code, const char *context)
 
 /* Passphrase callback that rejects encrypted keys. Without the callback, OpenSSL would prompt on the
  * terminal. */
-static int no_passphrase(char *out UNUSED, int size UNUSED, int writing UNUSED, void *ctx UNUSED)
+static int no_passphrase(char *, int, int, void *)
 {
         return -1;
 }
@@ -185,8 +185,8 @@ static int use_key(SSL_CTX *ctx, const char *pem, struct err *e)
 
 /* ALPN callback (RFC 7301). The server supports only HTTP/1.1, so the handshake fails if a client offers only
  * other protocols. */
-static int choose_alpn(SSL *ssl UNUSED, const unsigned char **out, unsigned char *out_len,
-        const unsigned char *in, unsigned in_len, void *arg UNUSED)
+static int choose_alpn(SSL *, const unsigned char **out, unsigned char *out_len, const unsigned char *in,
+        unsigned in_len, void *)
 {
         static const unsigned char supported[] = "\x08http/1.1";
         unsigned char *chosen;

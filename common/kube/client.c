@@ -368,7 +368,7 @@ static void arm_timeout_timer(struct kube *k)
         timer_at(&k->timeout_timer, on_timeout_timer, due);
 }
 
-static void on_probe_done(void *ctx, const struct kube_response *res UNUSED)
+static void on_probe_done(void *ctx, const struct kube_response *)
 {
         struct kube *k = ctx;
 

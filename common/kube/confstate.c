@@ -448,11 +448,10 @@ static void reconcile(struct confstate *c)
         }
 }
 
-static void on_change(void *ctx, const struct object *old, const struct object *now)
+static void on_change(void *ctx, const struct object *, const struct object *now)
 {
         struct confstate *c = ctx;
 
-        (void)old;
         if (c->closer.closing || (c->phase != PHASE_IDLE && c->phase != PHASE_AWAITING_WATCH))
                 return;
         /* Reconcile from the timer instead of directly, because the informer is still in the middle of its

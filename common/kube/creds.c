@@ -145,7 +145,7 @@ static void check_files(uv_work_t *work)
         }
 }
 
-static void on_check_done(uv_work_t *work, int status UNUSED)
+static void on_check_done(uv_work_t *work, int)
 {
         struct creds *c = container_of(work, struct creds, check.work);
         bool changed = false;

@@ -175,7 +175,7 @@ static void on_timer(uv_timer_t *t)
                 timer_soon(t, on_timer);
 }
 
-static int on_curl_timer(CURLM *multi UNUSED, long timeout_ms, void *ctx)
+static int on_curl_timer(CURLM *, long timeout_ms, void *ctx)
 {
         struct curl_uv *cu = ctx;
 
@@ -212,7 +212,7 @@ static struct curl_uv_socket *sock_find(const struct curl_uv *cu, curl_socket_t 
         return s;
 }
 
-static int on_curl_socket(CURL *easy UNUSED, curl_socket_t fd, int what, void *ctx, void *sockp UNUSED)
+static int on_curl_socket(CURL *, curl_socket_t fd, int what, void *ctx, void *)
 {
         struct curl_uv *cu = ctx;
         struct curl_uv_socket *s = sock_find(cu, fd);

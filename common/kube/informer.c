@@ -388,7 +388,7 @@ static int on_watch_item(void *ctx, const char *bytes, size_t len, bool truncate
         return cancel_if_closing(inf, r);
 }
 
-static int skip_item(void *ctx UNUSED, const char *bytes UNUSED, size_t len UNUSED, bool truncated UNUSED)
+static int skip_item(void *, const char *, size_t, bool)
 {
         return 0;
 }

@@ -60,7 +60,7 @@ static void on_synced(void *ctx)
         notify_if_finished(coll->l);
 }
 
-static void on_state(void *ctx, bool ok, int code, const char *message UNUSED)
+static void on_state(void *ctx, bool ok, int code, const char *)
 {
         struct list_once_collection *coll = ctx;
 

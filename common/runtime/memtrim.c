@@ -10,7 +10,7 @@
 
 #include "common/runtime/procstat.h"
 
-static int drop_readonly_pages(struct dl_phdr_info *info, size_t size UNUSED, void *ctx UNUSED)
+static int drop_readonly_pages(struct dl_phdr_info *info, size_t, void *)
 {
         uintptr_t page = (uintptr_t)sysconf(_SC_PAGESIZE);
 

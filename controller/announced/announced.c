@@ -183,7 +183,7 @@ static void warn_about_spread_group(void *ctx, const struct object *o, const cha
 
 /* ---- The configuration ---- */
 
-static void notify_multi_ip_services(struct announced_status *a, struct announced_job *job UNUSED)
+static void notify_multi_ip_services(struct announced_status *a, struct announced_job *)
 {
         ANNOUNCED_FOREACH (entry, &a->index)
                 if (entry->has_multiple_ips)

@@ -60,7 +60,7 @@ static void on_change(void *ctx, const struct object *old, const struct object *
         }
 }
 
-static void run_update(struct announced_status *a, struct announced_job *job UNUSED)
+static void run_update(struct announced_status *a, struct announced_job *)
 {
         (void)announced_slices_load(a);
 }

@@ -167,7 +167,7 @@ static bool may_list_pods(struct other_controllers *task)
                 !permission_note_denied(&task->permission, uv_now(kube_loop(task->conf.kube)));
 }
 
-static void on_listed(void *ctx, bool ok UNUSED)
+static void on_listed(void *ctx, bool)
 {
         struct other_controllers *task = ctx;
         const struct informer *maps = list_once_informer(task->list, CONFIG_MAPS);

@@ -69,7 +69,7 @@ struct cert_set cert_set_copy(const struct cert_set *from)
 
 /* ---- parsing ---- */
 
-static int no_passphrase(char *out UNUSED, int size UNUSED, int writing UNUSED, void *ctx UNUSED)
+static int no_passphrase(char *, int, int, void *)
 {
         return -1; /* Without this callback, OpenSSL would prompt on the terminal. */
 }

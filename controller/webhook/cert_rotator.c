@@ -469,7 +469,7 @@ static void reconcile(struct cert_rotator *rotator)
 
 /* ---- informer callbacks ---- */
 
-static void on_change(void *ctx, const struct object *old UNUSED, const struct object *o UNUSED)
+static void on_change(void *ctx, const struct object *, const struct object *)
 {
         struct cert_resource *resource = ctx;
 

@@ -33,7 +33,7 @@ static void log_denial(const struct speaker_pods *p)
                         F_STR("op", "memberDiscovery"), F_STR("mend", kube_error_hint(ERR_DENIED)));
 }
 
-static void on_state(void *ctx, bool ok UNUSED, int code, const char *message UNUSED)
+static void on_state(void *ctx, bool, int code, const char *)
 {
         struct speaker_pods *p = ctx;
 

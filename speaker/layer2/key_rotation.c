@@ -92,10 +92,8 @@ static void on_reread(uv_timer_t *t)
         apply_secret(container_of(t, struct key_rotation, reread_timer));
 }
 
-static void on_secret_changed(uv_fs_poll_t *h, int status, const uv_stat_t *prev, const uv_stat_t *curr)
+static void on_secret_changed(uv_fs_poll_t *h, int status, const uv_stat_t *, const uv_stat_t *)
 {
-        (void)prev;
-        (void)curr;
         if (status < 0)
                 return;
         apply_secret(container_of(h, struct key_rotation, secret_poll));

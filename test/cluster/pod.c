@@ -24,9 +24,8 @@ static char name[65];
 /* First the listening sockets (TCP, then UDP, for each port), followed by the accepted connections. */
 static struct pollfd fds[MAX_FDS];
 
-static void exit_on_signal(int sig)
+static void exit_on_signal(int)
 {
-        (void)sig;
         _exit(0);
 }
 

@@ -47,7 +47,7 @@ static void store(struct fixture *f, size_t kind, const cJSON *json)
         f->n[kind] = MAX(f->n[kind], at + 1);
 }
 
-static int find_secret(void *ctx, const struct bgppeer *peer UNUSED, const struct bgppeer_secret **ret)
+static int find_secret(void *ctx, const struct bgppeer *, const struct bgppeer_secret **ret)
 {
         const struct fixture *f = ctx;
 

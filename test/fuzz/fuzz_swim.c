@@ -10,27 +10,22 @@
 
 #include "speaker/layer2/memberlist/swim/swim.h"
 
-static void on_send(void *ctx, const struct swim_addr *to, const uint8_t *bytes, size_t n, bool crc)
+static void on_send(void *, const struct swim_addr *, const uint8_t *, size_t n, bool)
 {
-        (void)ctx, (void)to, (void)bytes, (void)crc;
         if (n > 65507)
                 abort();
 }
 
-static void on_push_pull(void *ctx, const struct swim_addr *to, bool join)
+static void on_push_pull(void *, const struct swim_addr *, bool)
 {
-        (void)ctx, (void)to, (void)join;
 }
 
-static void on_stream_ping(
-        void *ctx, const struct swim_addr *to, const char *node, uint32_t seq, uint32_t timeout_ms)
+static void on_stream_ping(void *, const struct swim_addr *, const char *, uint32_t, uint32_t)
 {
-        (void)ctx, (void)to, (void)node, (void)seq, (void)timeout_ms;
 }
 
-static void on_event(void *ctx, const struct swim_event *ev)
+static void on_event(void *, const struct swim_event *ev)
 {
-        (void)ctx;
         if (ev->member->name[0] == 0)
                 abort();
 }

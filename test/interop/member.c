@@ -38,35 +38,32 @@ static void print_line(struct buf *b)
 
 /* ---- Events ---- */
 
-static void on_event(void *ctx, const struct swim_event *ev)
+static void on_event(void *, const struct swim_event *ev)
 {
         static const char *const names[] = { "join", "leave", "update", "conflict", "suspected", "refuted",
                 "miss", "back" };
         CLEANUP(buf_fini) struct buf b = {};
 
-        (void)ctx;
         buf_addf(&b, "{\"event\":\"%s\",\"name\":", names[ev->type]);
         buf_add_json(&b, ev->member ? ev->member->name : "");
         buf_addc(&b, '}');
         print_line(&b);
 }
 
-static void on_warning(void *ctx, const char *message)
+static void on_warning(void *, const char *message)
 {
         CLEANUP(buf_fini) struct buf b = {};
 
-        (void)ctx;
         buf_adds(&b, "{\"warning\":");
         buf_add_json(&b, message);
         buf_addc(&b, '}');
         print_line(&b);
 }
 
-static void on_left(void *ctx)
+static void on_left(void *)
 {
         CLEANUP(buf_fini) struct buf b = {};
 
-        (void)ctx;
         buf_adds(&b, "{\"answer\":\"leave\",\"left\":true}");
         print_line(&b);
 }
@@ -262,11 +259,10 @@ static void stop(struct program *p)
         memberlist_close(p->ml, nullptr, nullptr);
 }
 
-static void on_alloc(uv_handle_t *h, size_t suggested, uv_buf_t *ret)
+static void on_alloc(uv_handle_t *h, size_t, uv_buf_t *ret)
 {
         struct program *p = h->data;
 
-        (void)suggested;
         *ret = uv_buf_init(p->chunk, sizeof(p->chunk));
 }
 

@@ -24,11 +24,10 @@ static void send_reply(const unsigned char *frame, size_t len)
                 pcap_perror(handle, "cannot send a reply");
 }
 
-static void on_arp(u_char *ctx, const struct pcap_pkthdr *h, const u_char *f)
+static void on_arp(u_char *, const struct pcap_pkthdr *h, const u_char *f)
 {
         unsigned char r[60] = {};
 
-        (void)ctx;
         if (h->caplen < 42 || f[20] != 0 || f[21] != 1 || memcmp(f + 38, own_ip, 4) != 0)
                 return;
         memcpy(r, f + 22, 6);
@@ -41,12 +40,11 @@ static void on_arp(u_char *ctx, const struct pcap_pkthdr *h, const u_char *f)
         send_reply(r, sizeof(r));
 }
 
-static void on_ndp(u_char *ctx, const struct pcap_pkthdr *h, const u_char *f)
+static void on_ndp(u_char *, const struct pcap_pkthdr *h, const u_char *f)
 {
         unsigned char r[86] = { [54] = 136, [58] = 0x60, [78] = 2, [79] = 1 };
         unsigned sum = 32 + 58;
 
-        (void)ctx;
         if (h->caplen < 86 || memcmp(f + 62, own_ip, 16) != 0)
                 return;
         memcpy(r, f + 6, 6);

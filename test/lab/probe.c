@@ -98,9 +98,8 @@ static size_t n_targets;
 static uint64_t start_ns;
 static volatile sig_atomic_t stop_requested;
 
-static void on_term(int number)
+static void on_term(int)
 {
-        (void)number;
         stop_requested = 1;
 }
 

@@ -126,7 +126,7 @@ time_t time(time_t *t)
         return now.tv_sec;
 }
 
-int gettimeofday(struct timeval *restrict t, void *restrict zone UNUSED)
+int gettimeofday(struct timeval *restrict t, void *restrict)
 {
         struct timespec now;
 
@@ -252,7 +252,7 @@ int clock_gettime32(clockid_t id, struct time32 *t)
         return r;
 }
 
-int gettimeofday32(struct time32 *t, void *zone UNUSED)
+int gettimeofday32(struct time32 *t, void *)
 {
         int r = clock_gettime32(CLOCK_REALTIME, t);
 

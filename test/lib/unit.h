@@ -43,7 +43,7 @@ struct unit_options {
                 test_ = (struct unit_test){ .check = &check_, __VA_ARGS__ }; \
                 unit_register(&test_); \
         } \
-        static void name##_fn(int _i UNUSED)
+        static void name##_fn([[maybe_unused]] int _i)
 
 /* Defines main(). A file that prepares something for all its tests calls unit_main() from its own. */
 #define UNIT_MAIN(...) \

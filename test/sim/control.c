@@ -275,7 +275,7 @@ static bool has_speaker(const struct sim_failover_member *m, unsigned k)
         return about.status == SWIM_ALIVE || about.status == SWIM_SUSPECT;
 }
 
-const char *sim_control_find_node(void *member, size_t index UNUSED, const uint8_t mac[static 6])
+const char *sim_control_find_node(void *member, size_t, const uint8_t mac[static 6])
 {
         const struct sim_failover_member *m = member;
         const struct sim_failover *cluster = m->cluster;

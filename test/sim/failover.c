@@ -44,12 +44,12 @@ static void on_set_answering(void *ctx, size_t index, bool answers)
                 m->vips[sim_vip_of(&m->set->vips[index].ip)].due_ms = 0;
 }
 
-static void on_set_proxying(void *ctx, size_t index UNUSED, bool proxies UNUSED)
+static void on_set_proxying(void *ctx, size_t, bool)
 {
         ((struct sim_failover_member *)ctx)->cluster->s->interrupted = true;
 }
 
-static void on_get_link(void *ctx, size_t index UNUSED, struct failover_link *ret)
+static void on_get_link(void *ctx, size_t, struct failover_link *ret)
 {
         const struct sim_failover_member *m = ctx;
 

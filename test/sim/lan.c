@@ -115,7 +115,7 @@ struct failover_link sim_lan_best_link(const struct sim_failover *cluster, unsig
         return best;
 }
 
-bool sim_lan_is_unaddressed(void *member, size_t index UNUSED, unsigned lan)
+bool sim_lan_is_unaddressed(void *member, size_t, unsigned lan)
 {
         const struct sim_failover_member *m = member;
         const struct sim_failover *cluster = m->cluster;
@@ -471,7 +471,7 @@ bool sim_lan_check(void *member, const struct failover_check *check)
         return true;
 }
 
-bool sim_lan_is_gateway(void *member, size_t index UNUSED, const uint8_t mac[static 6])
+bool sim_lan_is_gateway(void *member, size_t, const uint8_t mac[static 6])
 {
         const struct sim_failover_member *m = member;
         const struct sim_failover *cluster = m->cluster;

@@ -55,12 +55,12 @@ void sim_wake(struct sim *s, unsigned k)
 
 /* ---- Callbacks from the SWIM state machine ---- */
 
-static void on_send(void *ctx, const struct swim_addr *to, const uint8_t *bytes, size_t n, bool crc)
+static void on_send(void *ctx, const struct swim_addr *to, const uint8_t *bytes, size_t n, bool)
 {
         const struct callback_ctx *o = ctx;
         unsigned k = index_of_addr(to);
 
-        (void)crc; /* The packet layers are not simulated; they have their own tests. */
+        /* The packet layers are not simulated; they have their own tests. */
         if (k < o->s->conf.n)
                 sim_send_datagram(o->s, o->k, k, bytes, n);
 }
@@ -82,13 +82,11 @@ static void on_push_pull(void *ctx, const struct swim_addr *to, bool join)
                 send_state(o->s, SIM_PUSH_PULL, o->k, k, join);
 }
 
-static void on_stream_ping(
-        void *ctx, const struct swim_addr *to, const char *node, uint32_t seq, uint32_t timeout_ms)
+static void on_stream_ping(void *ctx, const struct swim_addr *to, const char *, uint32_t seq, uint32_t)
 {
         const struct callback_ctx *o = ctx;
 
-        (void)node; /* The name is not checked, because an address never moves to another member here. */
-        (void)timeout_ms;
+        /* The name is not checked, because an address never moves to another member here. */
         if (index_of_addr(to) < o->s->conf.n)
                 sim_send_stream(o->s, SIM_TCP_PING, o->k, index_of_addr(to), seq, nullptr, 0);
 }

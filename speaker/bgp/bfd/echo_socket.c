@@ -113,7 +113,7 @@ static void close_sockets(uv_work_t *work)
         datagram_close(&e->receive_fd);
 }
 
-static void after_close(uv_work_t *work, int status UNUSED)
+static void after_close(uv_work_t *work, int)
 {
         free(container_of(work, struct bfd_echo_socket, closing));
 }

@@ -388,7 +388,7 @@ static void leave(void *self)
 }
 
 /* The parts call nothing back once they are closing, and their handles keep the loop running. */
-static void close_announcer(void *self, struct closer *owner UNUSED)
+static void close_announcer(void *self, struct closer *)
 {
         struct bgp_announcer *b = self;
 

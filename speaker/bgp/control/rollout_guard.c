@@ -42,12 +42,12 @@ static void notify(void *ctx)
         control_schedule(g->host->control);
 }
 
-static void on_change(void *ctx, const struct object *old UNUSED, const struct object *now UNUSED)
+static void on_change(void *ctx, const struct object *, const struct object *)
 {
         notify(ctx);
 }
 
-static void on_state(void *ctx, bool ok UNUSED, int code, const char *message UNUSED)
+static void on_state(void *ctx, bool, int code, const char *)
 {
         ((struct bgp_rollout_guard *)ctx)->are_states_refused = code == ERR_DENIED || code == ERR_MISSING;
         notify(ctx);

@@ -60,7 +60,7 @@ static void notify(void *ctx)
         control_schedule(s->host->control);
 }
 
-static void on_change(void *ctx, const struct object *old UNUSED, const struct object *now UNUSED)
+static void on_change(void *ctx, const struct object *, const struct object *)
 {
         struct bgp_watch *w = ctx;
 
@@ -70,7 +70,7 @@ static void on_change(void *ctx, const struct object *old UNUSED, const struct o
         notify(w);
 }
 
-static void on_state(void *ctx, bool ok UNUSED, int code, const char *message UNUSED)
+static void on_state(void *ctx, bool, int code, const char *)
 {
         struct bgp_watch *w = ctx;
         const bool had_problem = has_problem(w);

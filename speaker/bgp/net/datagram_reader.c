@@ -25,7 +25,7 @@ void datagram_reader_drain(struct datagram_reader *r)
 }
 
 /* The socket is not connected, so the kernel reports no errors on it. */
-static void on_readable(uv_poll_t *poll, int status UNUSED, int events UNUSED)
+static void on_readable(uv_poll_t *poll, int, int)
 {
         datagram_reader_drain(container_of(poll, struct datagram_reader, poll));
 }

@@ -11,7 +11,7 @@ static void run(uv_work_t *work)
         r->error = host_addresses_read(&r->result);
 }
 
-static void on_done(uv_work_t *work, int status UNUSED)
+static void on_done(uv_work_t *work, int)
 {
         struct bgp_address_reader *r = container_of(work, struct bgp_address_reader, work);
 

@@ -61,7 +61,7 @@ static void run(uv_work_t *work)
         s->found = has_session(&s->endpoints);
 }
 
-static void on_done(uv_work_t *work, int status UNUSED)
+static void on_done(uv_work_t *work, int)
 {
         struct bgp_daemon_search *s = container_of(work, struct bgp_daemon_search, work);
         bool is_ambiguous = s->found && s->owner_has_connected;

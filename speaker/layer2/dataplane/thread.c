@@ -134,16 +134,13 @@ static void on_events(uv_async_t *a)
         }
 }
 
-static void on_exclude_file_changed(uv_fs_poll_t *h, int status, const uv_stat_t *was, const uv_stat_t *is)
+static void on_exclude_file_changed(uv_fs_poll_t *h, int, const uv_stat_t *, const uv_stat_t *)
 {
         struct dataplane *dp = container_of(h, struct dataplane, exclude_poll);
         struct exclude *x = nullptr;
         struct dataplane_event ev = { .type = DATAPLANE_WARNING };
         struct err e = {};
 
-        (void)status;
-        (void)was;
-        (void)is;
         if (dp->closer.closing)
                 return;
         if (exclude_file_load(&x, dp->exclude_file, &e) < 0) {

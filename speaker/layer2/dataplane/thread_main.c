@@ -193,7 +193,6 @@ static void thread_main(void *arg)
         assert(!dp->loop); /* Its handles keep the libuv loop running. */
         r = uv_loop_close(&dp->uv);
         assert(r == 0);
-        (void)r;
         uv_mutex_lock(&dp->lock);
         dp->done = true;
         uv_mutex_unlock(&dp->lock);

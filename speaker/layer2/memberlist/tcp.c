@@ -193,9 +193,9 @@ static bool evict_for(struct memberlist_conn *needy, bool by_bytes)
 
 /* ---- Sending ---- */
 
-static void on_shutdown(uv_shutdown_t *r, int status)
+static void on_shutdown(uv_shutdown_t *, int)
 {
-        (void)r, (void)status; /* The connection is closed later, on EOF or at the deadline. */
+        /* The connection is closed later, on EOF or at the deadline. */
 }
 
 static void on_written(uv_write_t *w, int status)
@@ -392,12 +392,11 @@ static void process_input(struct memberlist_conn *c)
         conn_close(c);
 }
 
-static void on_alloc(uv_handle_t *h, size_t suggested, uv_buf_t *ret)
+static void on_alloc(uv_handle_t *h, size_t, uv_buf_t *ret)
 {
         struct memberlist_conn *c = h->data;
 
         /* All connections share one read buffer, because each read is consumed before the next starts. */
-        (void)suggested;
         *ret = uv_buf_init(c->ml->tcp_in, READ_SIZE);
 }
 

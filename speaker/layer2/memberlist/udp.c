@@ -62,11 +62,11 @@ static void handle_datagram(
         series_add(ml->metrics.malformed, n_malformed);
 }
 
-static void on_alloc(uv_handle_t *h, size_t suggested, uv_buf_t *ret)
+static void on_alloc(uv_handle_t *h, size_t, uv_buf_t *ret)
 {
         struct memberlist *ml = h->data;
 
-        (void)suggested; /* libuv splits the buffer into 64 KiB chunks, one per datagram. */
+        /* libuv splits the buffer into 64 KiB chunks, one per datagram. */
         *ret = uv_buf_init(ml->udp_in, DATAGRAM_MAX * BATCH);
 }
 

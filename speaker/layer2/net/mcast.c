@@ -213,18 +213,17 @@ static void close_work(uv_work_t *w)
                 (void)close(g->sockets[i].fd); /* closing a socket leaves its groups */
 }
 
-static void after_close(uv_work_t *w, int status UNUSED) /* The work is never cancelled. */
+static void after_close(uv_work_t *w, int) /* The work is never cancelled. */
 {
         closer_unref(&container_of(w, struct mcast, work)->closer);
 }
 
 static void start_sync(struct mcast *g);
 
-static void after_sync(uv_work_t *w, int status)
+static void after_sync(uv_work_t *w, int)
 {
         struct mcast *g = container_of(w, struct mcast, work);
 
-        (void)status;
         assert(g->busy);
         g->busy = false;
         if (g->closer.closing)

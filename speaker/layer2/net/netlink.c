@@ -153,13 +153,12 @@ static int receive(struct netlink_monitor *l, bool *changed)
         return 0;
 }
 
-static void on_readable(uv_poll_t *p, int status, int events)
+static void on_readable(uv_poll_t *p, int status, int)
 {
         struct netlink_monitor *l = container_of(p, struct netlink_monitor, poll);
         uint64_t until_ns = uv_hrtime() + BATCH_TIME_MAX_MS * 1000000u;
         bool changed = false;
 
-        (void)events;
         if (l->closer.closing)
                 return;
         if (status < 0) {

@@ -234,11 +234,8 @@ static int attach_filter_or_fallback(struct packet_socket *ps)
         return attach_filter(ps, &all);
 }
 
-static void ignore_frame(u_char *user, const struct pcap_pkthdr *h, const u_char *frame)
+static void ignore_frame(u_char *, const struct pcap_pkthdr *, const u_char *)
 {
-        (void)user;
-        (void)h;
-        (void)frame;
 }
 
 static void deliver_frame(u_char *user, const struct pcap_pkthdr *h, const u_char *frame)
@@ -288,11 +285,10 @@ static bool try_recover(struct packet_socket *ps)
         return uv_poll_start(&ps->poll, UV_READABLE, on_readable) == 0;
 }
 
-static void on_readable(uv_poll_t *p, int status, int events)
+static void on_readable(uv_poll_t *p, int status, int)
 {
         struct packet_socket *ps = container_of(p, struct packet_socket, poll);
 
-        (void)events;
         if (ps->closer.closing)
                 return;
         if (status >= 0 && pcap_dispatch(ps->pcap, FRAMES_PER_READ, deliver_frame, (u_char *)ps) >= 0)
@@ -367,23 +363,22 @@ static void queue_push(struct packet_socket **list, struct packet_socket *ps)
         *list = ps;
 }
 
-static void after_open(uv_work_t *w, int status)
+/* The work is never cancelled, so it has no status to check. */
+static void after_open(uv_work_t *w, int)
 {
         struct packet_socket_batch *b = container_of(w, struct packet_socket_batch, work);
         struct packet_socket *list = TAKE(b->list);
 
-        (void)status; /* the work is never cancelled */
         start_batches(b->batcher);
         while (list)
                 finish_open(queue_pop(&list));
 }
 
-static void after_close(uv_work_t *w, int status)
+static void after_close(uv_work_t *w, int)
 {
         struct packet_socket_batch *b = container_of(w, struct packet_socket_batch, work);
         struct packet_socket *list = TAKE(b->list);
 
-        (void)status;
         start_batches(b->batcher);
         while (list) {
                 struct packet_socket *ps = queue_pop(&list);

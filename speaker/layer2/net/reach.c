@@ -390,11 +390,10 @@ static void handle_input(struct reach *r, unsigned ifindex, const struct reach_i
                 handle_ping_reply(r, ifindex, in);
 }
 
-static void on_readable(uv_poll_t *p, int status, int events)
+static void on_readable(uv_poll_t *p, int status, int)
 {
         struct reach_socket *s = container_of(p, struct reach_socket, poll);
 
-        (void)events;
         if (status < 0) /* libuv stops polling on a socket error, and the next read clears the error. */
                 (void)uv_poll_start(p, UV_READABLE, on_readable);
         for (unsigned i = 0; i < FRAMES_PER_READ && !s->reach->closer.closing; i++) {
@@ -467,7 +466,7 @@ static void close_descriptor(uv_work_t *w)
                 (void)close(s->fd); /* a failure cannot be handled */
 }
 
-static void on_descriptor_closed(uv_work_t *w, int status UNUSED) /* The work is never cancelled. */
+static void on_descriptor_closed(uv_work_t *w, int) /* The work is never cancelled. */
 {
         closer_unref(&container_of(w, struct reach_socket, close_work)->reach->closer);
 }

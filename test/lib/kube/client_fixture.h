@@ -40,7 +40,7 @@ struct client_fixture {
         const char *headers, *body;
 };
 
-static inline UNUSED void handler_defer(void *ctx, struct fake_conn *c, const struct fake_request *req)
+static inline void handler_defer(void *ctx, struct fake_conn *c, const struct fake_request *req)
 {
         struct client_fixture *w = ctx;
 
@@ -49,7 +49,7 @@ static inline UNUSED void handler_defer(void *ctx, struct fake_conn *c, const st
         w->max_pending = MAX(w->max_pending, w->n_pending);
 }
 
-static inline UNUSED void handler_reply(void *ctx, struct fake_conn *c, const struct fake_request *req)
+static inline void handler_reply(void *ctx, struct fake_conn *c, const struct fake_request *req)
 {
         struct client_fixture *w = ctx;
 
@@ -61,7 +61,7 @@ static inline UNUSED void handler_reply(void *ctx, struct fake_conn *c, const st
         fake_reply(c, w->status, w->headers, w->body);
 }
 
-static inline UNUSED void on_done(void *ctx, const struct kube_response *res)
+static inline void on_done(void *ctx, const struct kube_response *res)
 {
         struct request_result *s = ctx;
 
@@ -76,7 +76,7 @@ static inline UNUSED void on_done(void *ctx, const struct kube_response *res)
         buf_adds(&s->error, res->error);
 }
 
-static inline UNUSED int on_data(void *ctx, const char *bytes, size_t len)
+static inline int on_data(void *ctx, const char *bytes, size_t len)
 {
         struct request_result *s = ctx;
 
@@ -92,14 +92,14 @@ static inline UNUSED int on_data(void *ctx, const char *bytes, size_t len)
         return s->stop_with;
 }
 
-static inline UNUSED void on_closed(void *ctx)
+static inline void on_closed(void *ctx)
 {
         ++*(unsigned *)ctx;
 }
 
 /* ---- fixture setup and request helpers ---- */
 
-static inline UNUSED void client_fixture_open_conf(struct client_fixture *w, fake_handler handler,
+static inline void client_fixture_open_conf(struct client_fixture *w, fake_handler handler,
         const struct kube_limits *limits, const struct kube_conf *more)
 {
         struct kube_conf conf = *more;
@@ -116,13 +116,13 @@ static inline UNUSED void client_fixture_open_conf(struct client_fixture *w, fak
         free(conf.server);
 }
 
-static inline UNUSED void client_fixture_open(
+static inline void client_fixture_open(
         struct client_fixture *w, fake_handler handler, const struct kube_limits *limits)
 {
         client_fixture_open_conf(w, handler, limits, &(struct kube_conf){});
 }
 
-static inline UNUSED void client_fixture_close(struct client_fixture *w)
+static inline void client_fixture_close(struct client_fixture *w)
 {
         if (w->n_closed == 0) {
                 kube_close(w->k, on_closed, &w->n_closed);
@@ -141,7 +141,7 @@ static inline UNUSED void client_fixture_close(struct client_fixture *w)
         buf_fini(&w->last_body);
 }
 
-static inline UNUSED int send_call(struct client_fixture *w, unsigned i, struct kube_call call)
+static inline int send_call(struct client_fixture *w, unsigned i, struct kube_call call)
 {
         struct request_result *s = &w->results[i];
         int r;
@@ -155,34 +155,34 @@ static inline UNUSED int send_call(struct client_fixture *w, unsigned i, struct 
         return r;
 }
 
-static inline UNUSED void get(struct client_fixture *w, unsigned i, const char *path)
+static inline void get(struct client_fixture *w, unsigned i, const char *path)
 {
         ck_assert_int_eq(send_call(w, i, (struct kube_call){ .method = "GET", .path = path }), 0);
 }
 
-static inline UNUSED void watch(struct client_fixture *w, unsigned i, const char *path)
+static inline void watch(struct client_fixture *w, unsigned i, const char *path)
 {
         ck_assert_int_eq(
                 send_call(w, i, (struct kube_call){ .method = "GET", .path = path, .stream = true }), 0);
 }
 
-static inline UNUSED bool is_done(void *ctx)
+static inline bool is_done(void *ctx)
 {
         return ((struct request_result *)ctx)->n_done > 0;
 }
 
-static inline UNUSED void wait_done(struct client_fixture *w, unsigned i)
+static inline void wait_done(struct client_fixture *w, unsigned i)
 {
         ck_assert(fake_run_until(&w->loop, is_done, &w->results[i]));
         ck_assert_uint_eq(w->results[i].n_done, 1);
 }
 
-static inline UNUSED bool has_pending(void *ctx)
+static inline bool has_pending(void *ctx)
 {
         return ((struct client_fixture *)ctx)->n_pending > 0;
 }
 
-static inline UNUSED bool has_opened(void *ctx)
+static inline bool has_opened(void *ctx)
 {
         return ((struct request_result *)ctx)->n_opened > 0;
 }

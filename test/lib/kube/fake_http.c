@@ -77,7 +77,7 @@ static void on_server_closed(uv_handle_t *h)
         release_ref(h->data);
 }
 
-static void on_wrote(uv_write_t *req, int status UNUSED)
+static void on_wrote(uv_write_t *req, int)
 {
         free(container_of(req, struct pending_write, req));
 }
@@ -205,7 +205,7 @@ static bool take_request(struct fake_conn *c)
         return true;
 }
 
-static void on_alloc(uv_handle_t *h, size_t suggested UNUSED, uv_buf_t *buf)
+static void on_alloc(uv_handle_t *h, size_t, uv_buf_t *buf)
 {
         struct fake_conn *c = container_of(h, struct fake_conn, tcp);
 
@@ -318,12 +318,12 @@ unsigned fake_http_open_connections(const struct fake_http *f)
 
 /* ---- running the loop ---- */
 
-static void on_tick(uv_timer_t *t UNUSED)
+static void on_tick(uv_timer_t *)
 {
         /* The timer only exists to wake up uv_run(). */
 }
 
-static void on_closed(uv_handle_t *h UNUSED)
+static void on_closed(uv_handle_t *)
 {
 }
 
@@ -371,7 +371,7 @@ bool fake_run_until(uv_loop_t *loop, bool (*cond)(void *ctx), void *ctx)
         return run_until(loop, cond, ctx, uv_hrtime() / 1000000 + TIMEOUT_MS);
 }
 
-static bool never(void *ctx UNUSED)
+static bool never(void *)
 {
         return false;
 }

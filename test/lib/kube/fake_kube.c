@@ -440,11 +440,10 @@ static void serve_named(struct fake_kube *k, struct fake_conn *c, const struct t
                 drop(k, at);
 }
 
-static bool is_collection(const struct fake_kube *k, const struct target *t)
+static bool is_collection(const struct fake_kube *, const struct target *t)
 {
         const char *last = strrchr(t->path, '/');
 
-        (void)k;
         /* Heuristic: a request is a list if it has a query or its path is outside "/api/v1/namespaces/".
          * Examples are "/api/v1/nodes" and ".../namespaces/lb/ipaddresspools". */
         return t->query[0] != '\0' || (last && strncmp(t->path, "/api/v1/namespaces/", 19) != 0);
@@ -627,12 +626,12 @@ void fake_kube_close_watches(struct fake_kube *k)
         k->n_watches = 0;
 }
 
-static int ignore_data(void *ctx UNUSED, const char *bytes UNUSED, size_t len UNUSED)
+static int ignore_data(void *, const char *, size_t)
 {
         return 0;
 }
 
-static void ignore_response(void *ctx UNUSED, const struct kube_response *res UNUSED)
+static void ignore_response(void *, const struct kube_response *)
 {
 }
 

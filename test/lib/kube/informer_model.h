@@ -91,7 +91,7 @@ struct model {
 
 /* ---- API server ---- */
 
-static inline UNUSED void add_padding(const struct model *m, struct buf *b)
+static inline void add_padding(const struct model *m, struct buf *b)
 {
         buf_adds(b, "\"pad\":\"");
         for (size_t i = 0; i < m->padding; i++)
@@ -99,7 +99,7 @@ static inline UNUSED void add_padding(const struct model *m, struct buf *b)
         buf_addc(b, '"');
 }
 
-static inline UNUSED void add_object(const struct model *m, struct buf *b, int name, unsigned rv)
+static inline void add_object(const struct model *m, struct buf *b, int name, unsigned rv)
 {
         bool broken;
         char text[16];
@@ -121,7 +121,7 @@ static inline UNUSED void add_object(const struct model *m, struct buf *b, int n
         buf_addc(b, '}');
 }
 
-static inline UNUSED void add_event(const struct model *m, struct buf *b, const struct change *c)
+static inline void add_event(const struct model *m, struct buf *b, const struct change *c)
 {
         buf_addf(b, "{\"type\":\"%s\",\"object\":",
                 c->deleted           ? "DELETED"
@@ -131,7 +131,7 @@ static inline UNUSED void add_event(const struct model *m, struct buf *b, const 
         buf_adds(b, "}\n");
 }
 
-static inline UNUSED void flush_watch(struct model *m, unsigned i)
+static inline void flush_watch(struct model *m, unsigned i)
 {
         struct buf b = {};
 
@@ -142,13 +142,13 @@ static inline UNUSED void flush_watch(struct model *m, unsigned i)
         buf_fini(&b);
 }
 
-static inline UNUSED void flush_watches(struct model *m)
+static inline void flush_watches(struct model *m)
 {
         for (unsigned i = 0; i < m->n_watches; i++)
                 flush_watch(m, i);
 }
 
-static inline UNUSED void change_object(struct model *m, int name, bool delete)
+static inline void change_object(struct model *m, int name, bool delete)
 {
         if (delete && m->current_rv[name] == 0)
                 return;
@@ -160,14 +160,14 @@ static inline UNUSED void change_object(struct model *m, int name, bool delete)
         m->current_rv[name] = delete ? 0 : m->rv;
 }
 
-static inline UNUSED unsigned number_after(const char *target, const char *key)
+static inline unsigned number_after(const char *target, const char *key)
 {
         const char *at = strstr(target, key);
 
         return at ? (unsigned)strtoul(at + strlen(key), nullptr, 10) : 0;
 }
 
-static inline UNUSED void fail_request(struct fake_conn *c, enum fault fault)
+static inline void fail_request(struct fake_conn *c, enum fault fault)
 {
         switch (fault) {
         case STATUS_500: fake_reply(c, 500, "", "{\"message\":\"etcd is away\"}"); break;
@@ -183,7 +183,7 @@ static inline UNUSED void fail_request(struct fake_conn *c, enum fault fault)
 
 /* Chooses the resourceVersion for the first page of a list. That is either the latest version, or that of a
  * lagging watch cache that is not older than the requested version. */
-static inline UNUSED unsigned list_version(struct model *m, const char *target)
+static inline unsigned list_version(struct model *m, const char *target)
 {
         unsigned known = MAX(number_after(target, "resourceVersion="), m->oldest_rv);
 
@@ -199,8 +199,7 @@ static inline UNUSED unsigned list_version(struct model *m, const char *target)
 
 /* Serves one page of a list. A continue token is "<object index>.<resourceVersion of the list>", so that
  * every page shows the objects as of the first page's resourceVersion. */
-static inline UNUSED void serve_list(
-        struct model *m, struct fake_conn *c, const char *target, enum fault fault)
+static inline void serve_list(struct model *m, struct fake_conn *c, const char *target, enum fault fault)
 {
         unsigned limit = number_after(target, "limit="), at = number_after(target, "continue="), n = 0;
         const char *dot = strstr(target, "continue=");
@@ -248,8 +247,7 @@ static inline UNUSED void serve_list(
         buf_fini(&b);
 }
 
-static inline UNUSED void serve_watch(
-        struct model *m, struct fake_conn *c, const char *target, enum fault fault)
+static inline void serve_watch(struct model *m, struct fake_conn *c, const char *target, enum fault fault)
 {
         unsigned rv = number_after(target, "resourceVersion="), at = 0;
         struct buf b = {};
@@ -300,7 +298,7 @@ static inline UNUSED void serve_watch(
         buf_fini(&b);
 }
 
-static inline UNUSED void on_request(void *ctx, struct fake_conn *c, const struct fake_request *req)
+static inline void on_request(void *ctx, struct fake_conn *c, const struct fake_request *req)
 {
         struct model *m = ctx;
         bool is_watch = strstr(req->target, "watch=1") != nullptr;
@@ -337,12 +335,12 @@ static inline UNUSED void on_request(void *ctx, struct fake_conn *c, const struc
 
 /* ---- informer owner ---- */
 
-static inline UNUSED void on_closed(void *ctx)
+static inline void on_closed(void *ctx)
 {
         ++*(unsigned *)ctx;
 }
 
-static inline UNUSED void close_informer(struct model *m)
+static inline void close_informer(struct model *m)
 {
         m->closing = true;
         informer_close(m->inf, on_closed, &m->n_closed);
@@ -350,7 +348,7 @@ static inline UNUSED void close_informer(struct model *m)
 
 /* Checks that each change is consistent with the previously reported state, and that a reported deletion
  * really happened. */
-static inline UNUSED void on_change(void *ctx, const struct object *old, const struct object *now)
+static inline void on_change(void *ctx, const struct object *old, const struct object *now)
 {
         struct model *m = ctx;
         const struct object *o = now ? now : old;
@@ -385,7 +383,7 @@ static inline UNUSED void on_change(void *ctx, const struct object *old, const s
                 close_informer(m);
 }
 
-static inline UNUSED void on_synced(void *ctx)
+static inline void on_synced(void *ctx)
 {
         struct model *m = ctx;
 
@@ -396,7 +394,7 @@ static inline UNUSED void on_synced(void *ctx)
                 close_informer(m);
 }
 
-static inline UNUSED void on_state(void *ctx, bool ok, int code, const char *message)
+static inline void on_state(void *ctx, bool ok, int code, const char *message)
 {
         struct model *m = ctx;
 
@@ -415,7 +413,7 @@ static inline UNUSED void on_state(void *ctx, bool ok, int code, const char *mes
                 close_informer(m);
 }
 
-static inline UNUSED void on_bad(void *ctx, const char *ns UNUSED, const char *name, const char *message)
+static inline void on_bad(void *ctx, const char *, const char *name, const char *message)
 {
         struct model *m = ctx;
 
@@ -430,7 +428,7 @@ static inline UNUSED void on_bad(void *ctx, const char *ns UNUSED, const char *n
 /* The model that decode() consults, in order to reject the object named broken_name. */
 static struct model *decode_model;
 
-static inline UNUSED int decode(struct object **ret, const cJSON *json)
+static inline int decode(struct object **ret, const cJSON *json)
 {
         const char *name = json_str_at(json, "metadata.name", "");
 
@@ -439,7 +437,7 @@ static inline UNUSED int decode(struct object **ret, const cJSON *json)
         return metadata_decode(ret, json);
 }
 
-static inline UNUSED void open_client(struct model *m)
+static inline void open_client(struct model *m)
 {
         const struct kube_limits limits = { .silence_ms = 2000 };
         struct kube_conf conf = {};
@@ -455,7 +453,7 @@ static inline UNUSED void open_client(struct model *m)
         free(conf.server);
 }
 
-static inline UNUSED struct informer_conf informer_conf(struct model *m)
+static inline struct informer_conf informer_conf(struct model *m)
 {
         static const struct resource_type things = { "Thing", "things", "", "v1" };
 
@@ -475,7 +473,7 @@ static inline UNUSED struct informer_conf informer_conf(struct model *m)
                 .ctx = m };
 }
 
-static inline UNUSED void start(struct model *m)
+static inline void start(struct model *m)
 {
         const struct informer_conf conf = informer_conf(m);
 
@@ -483,7 +481,7 @@ static inline UNUSED void start(struct model *m)
         ck_assert_uint_eq(m->n_changes, 0);
 }
 
-static inline UNUSED void finish(struct model *m)
+static inline void finish(struct model *m)
 {
         if (m->inf && !m->closing) {
                 close_informer(m);
@@ -499,7 +497,7 @@ static inline UNUSED void finish(struct model *m)
 
 /* ---- wait conditions and helpers ---- */
 
-static inline UNUSED bool cache_matches_server(void *ctx)
+static inline bool cache_matches_server(void *ctx)
 {
         struct model *m = ctx;
         size_t n = 0;
@@ -517,7 +515,7 @@ static inline UNUSED bool cache_matches_server(void *ctx)
         return informer_is_synced(m->inf) && informer_count(m->inf) == n;
 }
 
-static inline UNUSED bool is_watching(void *ctx)
+static inline bool is_watching(void *ctx)
 {
         struct model *m = ctx;
         struct informer_stats s;
@@ -526,13 +524,13 @@ static inline UNUSED bool is_watching(void *ctx)
         return s.ok && cache_matches_server(m) && strstr(buf_str(&m->targets), "watch=1");
 }
 
-static inline UNUSED void wait_for(struct model *m, bool (*cond)(void *ctx))
+static inline void wait_for(struct model *m, bool (*cond)(void *ctx))
 {
         ck_assert_msg(
                 fake_run_until(&m->loop, cond, m), "not reached; requests so far:\n%s", buf_str(&m->targets));
 }
 
-static inline UNUSED unsigned count_in_targets(const struct model *m, const char *word)
+static inline unsigned count_in_targets(const struct model *m, const char *word)
 {
         unsigned n = 0;
 
@@ -541,7 +539,7 @@ static inline UNUSED unsigned count_in_targets(const struct model *m, const char
         return n;
 }
 
-static inline UNUSED unsigned count_lists(const struct model *m)
+static inline unsigned count_lists(const struct model *m)
 {
         struct informer_stats s;
 
@@ -550,7 +548,7 @@ static inline UNUSED unsigned count_lists(const struct model *m)
 }
 
 /* Ends every open watch. The next watch gets its own fault from the script. */
-static inline UNUSED void end_watches(struct model *m, bool by_reset)
+static inline void end_watches(struct model *m, bool by_reset)
 {
         for (unsigned i = 0; i < m->n_watches; i++) {
                 if (by_reset) {
@@ -562,7 +560,7 @@ static inline UNUSED void end_watches(struct model *m, bool by_reset)
         m->n_watches = 0;
 }
 
-static inline UNUSED void create_all_objects(struct model *m)
+static inline void create_all_objects(struct model *m)
 {
         for (int i = 0; i < NAMES; i++)
                 change_object(m, i, false);

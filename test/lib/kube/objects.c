@@ -57,7 +57,7 @@ struct object *object_make(object_decode_fn decode, const struct object_text *t)
         return object_from(decode, "%s", text.p);
 }
 
-static int on_service(void *ctx, const char *bytes, size_t len UNUSED, bool truncated)
+static int on_service(void *ctx, const char *bytes, size_t, bool truncated)
 {
         ck_assert(!truncated);
         *(struct object **)ctx = object_from(service_decode_used, "%s", bytes);

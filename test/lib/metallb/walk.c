@@ -45,14 +45,14 @@ static void draft_pool(struct walk *w, struct draft *d, unsigned i, bool is_mist
         buf_addf(&d->spec, "'addresses':['%s'%s],", cidrs[i], is_mistake ? ",'typo'" : "");
 }
 
-static void draft_community(struct walk *w, struct draft *d, unsigned i UNUSED, bool is_mistake)
+static void draft_community(struct walk *w, struct draft *d, unsigned, bool is_mistake)
 {
         buf_addf(&d->spec, "'communities':[{'name':'inner','value':'%s'}],",
                 is_mistake ? "typo" : PICK(w, "65000:1", "65000:2"));
 }
 
 /* Of two members with one key, the first counts. */
-static void draft_adv(struct walk *w, struct draft *d, unsigned i UNUSED, bool is_mistake)
+static void draft_adv(struct walk *w, struct draft *d, unsigned, bool is_mistake)
 {
         const char *mistake = PICK(w, "'communities':['no-export'],", "'communities':['65000:10','1:x'],",
                 "'aggregationLength':8,", "'peers':['r0','r0'],", BAD_SELECTOR("node"),
@@ -89,12 +89,12 @@ static void draft_peer(struct walk *w, struct draft *d, unsigned i, bool is_mist
                         "'annotations':{'metallb.io/peer-address-from':'label:" WALK_ROUTER_LABEL "'},");
 }
 
-static void draft_secret(struct walk *w UNUSED, struct draft *d, unsigned i UNUSED, bool is_mistake UNUSED)
+static void draft_secret(struct walk *, struct draft *d, unsigned, bool)
 {
         buf_adds(&d->rest, "'type':'kubernetes.io/basic-auth','data':{'password':'b25l'},");
 }
 
-static void draft_node(struct walk *w, struct draft *d, unsigned i, bool is_mistake UNUSED)
+static void draft_node(struct walk *w, struct draft *d, unsigned i, bool)
 {
         buf_addf(&d->metadata, "'labels':{%s", draw(w, 4) > 0 ? "'" WALK_ROUTER_LABEL "':'192.0.2.1'," : "");
         buf_adds(&d->metadata,
@@ -107,7 +107,7 @@ static void draft_node(struct walk *w, struct draft *d, unsigned i, bool is_mist
                 i == 1 ? WALK_N2_ADDRESS : "10.9.0.11", draw(w, 12) > 0 ? "False" : "True");
 }
 
-static void draft_service(struct walk *w, struct draft *d, unsigned i UNUSED, bool is_mistake UNUSED)
+static void draft_service(struct walk *w, struct draft *d, unsigned, bool)
 {
         buf_addf(&d->metadata, "'labels':{'tier':'%s'},", PICK(w, "x", "y"));
         buf_addf(&d->metadata,
@@ -118,7 +118,7 @@ static void draft_service(struct walk *w, struct draft *d, unsigned i UNUSED, bo
                 &d->spec, "'type':'LoadBalancer','externalTrafficPolicy':'%s',", PICK(w, "Cluster", "Local"));
 }
 
-static void draft_slice(struct walk *w, struct draft *d, unsigned i, bool is_mistake UNUSED)
+static void draft_slice(struct walk *w, struct draft *d, unsigned i, bool)
 {
         buf_addf(&d->metadata, "'labels':{'kubernetes.io/service-name':'s%u'},", i);
         buf_addf(&d->rest, "'endpoints':[{'nodeName':'%s',", PICK(w, "n1", "n1", "n2"));

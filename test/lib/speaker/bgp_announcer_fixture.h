@@ -61,8 +61,7 @@ static struct bgp_announcer_fixture {
 
 /* ---- the BGP thread ---- */
 
-int bgp_thread_new(
-        struct bgp_thread **ret, uv_loop_t *control UNUSED, const struct bgp_thread_conf *conf, struct err *e)
+int bgp_thread_new(struct bgp_thread **ret, uv_loop_t *, const struct bgp_thread_conf *conf, struct err *e)
 {
         ck_assert(!f.thread.is_running);
         if (f.thread.fails_to_start)
@@ -72,7 +71,7 @@ int bgp_thread_new(
         return 0;
 }
 
-void bgp_thread_close(struct bgp_thread *t, void (*closed)(void *ctx) UNUSED, void *ctx UNUSED)
+void bgp_thread_close(struct bgp_thread *t, void (*)(void *ctx), void *)
 {
         t->is_running = false;
 }
@@ -83,7 +82,7 @@ bool bgp_thread_is_alive(const struct bgp_thread *t)
 }
 
 struct bgp_thread_peer *bgp_thread_add_peer(
-        struct bgp_thread *t UNUSED, const struct bgp_settings *settings, void *peer_ctx)
+        struct bgp_thread *, const struct bgp_settings *settings, void *peer_ctx)
 {
         struct bgp_thread_peer *peer = &f.peers[settings->peer_asn];
 
@@ -119,7 +118,7 @@ void bgp_thread_set_complete(struct bgp_thread_peer *peer)
         peer->is_complete = true;
 }
 
-void bgp_thread_commit(struct bgp_thread *t UNUSED)
+void bgp_thread_commit(struct bgp_thread *)
 {
         buf_adds(&f.routes, buf_str(&f.uncommitted));
         buf_reset(&f.uncommitted);
@@ -133,12 +132,12 @@ void bgp_thread_leave(struct bgp_thread *t, bool being_replaced)
 
 /* ---- input ---- */
 
-static inline UNUSED void run_for(unsigned ms)
+static inline void run_for(unsigned ms)
 {
         fake_run_for(&f.loop, ms);
 }
 
-static inline UNUSED PRINTF_LIKE(2, 3) void put(const char *collection, const char *fmt, ...)
+static inline PRINTF_LIKE(2, 3) void put(const char *collection, const char *fmt, ...)
 {
         char json[2048];
         va_list ap;
@@ -151,20 +150,20 @@ static inline UNUSED PRINTF_LIKE(2, 3) void put(const char *collection, const ch
         fake_kube_put(f.api, collection, json);
 }
 
-static inline UNUSED void put_config(const char *collection, const char *name, const char *spec)
+static inline void put_config(const char *collection, const char *name, const char *spec)
 {
         put(collection, "{'metadata':{'namespace':'lb','name':'%s'},'spec':{%s}}", name, spec);
 }
 
 /* Creates the BGPPeer "r@n" for a router with the AS @n and the address 10.0.0.@n. @more starts with a comma. */
-static inline UNUSED void put_peer(unsigned n, const char *more)
+static inline void put_peer(unsigned n, const char *more)
 {
         put(PEERS,
                 "{'metadata':{'namespace':'lb','name':'r%u'},'spec':{'myASN':100,'peerASN':%u,'peerAddress':'10.0.0.%u'%s}}",
                 n, n, n, more);
 }
 
-static inline UNUSED void put_endpoints(const char *endpoints)
+static inline void put_endpoints(const char *endpoints)
 {
         put("/apis/discovery.k8s.io/v1/endpointslices",
                 "{'metadata':{'namespace':'default','name':'web',"
@@ -172,7 +171,7 @@ static inline UNUSED void put_endpoints(const char *endpoints)
                 endpoints);
 }
 
-static inline UNUSED void put_service(const char *ip, const char *policy)
+static inline void put_service(const char *ip, const char *policy)
 {
         put(SERVICES,
                 "{'metadata':{'namespace':'default','name':'web','labels':{'app':'web'}},'spec':{'type':'LoadBalancer',"
@@ -181,7 +180,7 @@ static inline UNUSED void put_service(const char *ip, const char *policy)
 }
 
 /* Creates what makes the node announce 192.0.2.1 to r1. */
-static inline UNUSED void put_announcement(void)
+static inline void put_announcement(void)
 {
         put_peer(1, "");
         put_config(ADVS, "all", "");
@@ -189,13 +188,13 @@ static inline UNUSED void put_announcement(void)
         put_endpoints("{'nodeName':'n1'}");
 }
 
-static inline UNUSED void report_status(unsigned peer, struct bgp_session_status status)
+static inline void report_status(unsigned peer, struct bgp_session_status status)
 {
         f.thread.conf.on_status(f.thread.conf.ctx, f.peers[peer].ctx, &status);
         run_for(100);
 }
 
-static inline UNUSED void establish(unsigned peer)
+static inline void establish(unsigned peer)
 {
         report_status(peer,
                 (struct bgp_session_status){
@@ -212,7 +211,7 @@ static inline UNUSED void establish(unsigned peer)
         } while (0)
 
 /* Returns the objects of a collection as JSON, without quotes and backslashes. */
-static inline UNUSED const char *stored(const char *collection)
+static inline const char *stored(const char *collection)
 {
         buf_reset(&f.text);
         for (size_t i = 0; i < fake_kube_count(f.api, collection); i++) {
@@ -225,14 +224,14 @@ static inline UNUSED const char *stored(const char *collection)
         return buf_str(&f.text);
 }
 
-static inline UNUSED const char *scrape(void)
+static inline const char *scrape(void)
 {
         buf_reset(&f.text);
         metrics_print(f.reg, &f.text);
         return buf_str(&f.text);
 }
 
-static inline UNUSED bool is_ready(void) /* Leaves the message in f.text. */
+static inline bool is_ready(void) /* Leaves the message in f.text. */
 {
         buf_reset(&f.text);
         return control_is_ready(f.control, &f.text);
@@ -240,7 +239,7 @@ static inline UNUSED bool is_ready(void) /* Leaves the message in f.text. */
 
 /* ---- setup ---- */
 
-static inline UNUSED void start_with(
+static inline void start_with(
         enum bgp_mode mode, bool graceful_restart, const struct control_announcer *second)
 {
         struct control_announcer announcers[2];
@@ -262,12 +261,12 @@ static inline UNUSED void start_with(
         run_for(500);
 }
 
-static inline UNUSED void start(void)
+static inline void start(void)
 {
         start_with(BGP_MODE_NATIVE, true, nullptr);
 }
 
-static inline UNUSED void setup(void)
+static inline void setup(void)
 {
         f = (struct bgp_announcer_fixture){ .reg = metrics_new() };
         ck_assert_int_eq(log_set_level("none"), 0);
@@ -279,7 +278,7 @@ static inline UNUSED void setup(void)
         put_config(METALLB "ipaddresspools", "pool", "'addresses':['192.0.2.0/24','2001:db8::/64']");
 }
 
-static inline UNUSED void teardown(void)
+static inline void teardown(void)
 {
         control_close(f.control, nullptr, nullptr);
         kube_close(f.kube, nullptr, nullptr);

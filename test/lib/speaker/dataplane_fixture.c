@@ -113,7 +113,7 @@ int dataplane_fixture_start_answering(struct dataplane_fixture *b, const char *v
         return b0;
 }
 
-bool dataplane_fixture_has_conflict(struct dataplane_fixture *b, const void *arg UNUSED)
+bool dataplane_fixture_has_conflict(struct dataplane_fixture *b, const void *)
 {
         return b->n_conflicts > 0;
 }

@@ -154,7 +154,7 @@ static void on_announce(void *ctx, size_t vip)
         announce(n, vip);
 }
 
-static void on_get_link(void *ctx, size_t vip UNUSED, struct failover_link *ret)
+static void on_get_link(void *ctx, size_t, struct failover_link *ret)
 {
         const struct failover_fixture_node *n = ctx;
 
@@ -255,19 +255,19 @@ static bool on_check(void *ctx, const struct failover_check *c)
         return true;
 }
 
-static bool on_is_gateway(void *ctx, size_t vip UNUSED, const uint8_t mac[static 6])
+static bool on_is_gateway(void *ctx, size_t, const uint8_t mac[static 6])
 {
         const struct failover_fixture_node *n = ctx;
 
         return memcmp(mac, mac_of(n->w, GATEWAY), 6) == 0;
 }
 
-static bool on_is_unaddressed(void *ctx UNUSED, size_t vip UNUSED, unsigned lan UNUSED)
+static bool on_is_unaddressed(void *, size_t, unsigned)
 {
         return true; /* No interface goes. */
 }
 
-static bool on_lacks_default_route(void *ctx UNUSED, unsigned lan UNUSED)
+static bool on_lacks_default_route(void *, unsigned)
 {
         return false;
 }
@@ -322,7 +322,7 @@ static void on_read_pod(void *ctx, const char *node)
                         .from = (int)strtol(node + 1, nullptr, 10) });
 }
 
-static const char *on_find_node(void *ctx, size_t vip UNUSED, const uint8_t mac[static 6])
+static const char *on_find_node(void *ctx, size_t, const uint8_t mac[static 6])
 {
         const struct failover_fixture *w = ((const struct failover_fixture_node *)ctx)->w;
         const bool is_known = w->foreign_node_ms != 0 && w->now_ms >= w->foreign_node_ms;

@@ -131,9 +131,8 @@ void loopback_members_run(struct loopback_members *r, unsigned ms)
         fake_run_for(&r->loop, ms);
 }
 
-static bool run_once(struct loopback_members *r, const void *arg)
+static bool run_once(struct loopback_members *r, const void *)
 {
-        (void)arg;
         (void)uv_run(&r->loop, UV_RUN_NOWAIT);
         return true;
 }

@@ -74,21 +74,21 @@ static void on_send(void *ctx, const struct swim_addr *to, const uint8_t *bytes,
         }
 }
 
-static void on_push_pull(void *ctx, const struct swim_addr *to, bool join)
+static void on_push_pull(void *ctx, const struct swim_addr *to, bool)
 {
         struct swim_fixture *b = ctx;
 
-        (void)join; /* The SWIM core treats joins and periodic syncs alike. */
+        /* The SWIM core treats joins and periodic syncs alike. */
         if (b->n_push_pulls < SWIM_FIXTURE_RECORD_MAX)
                 b->push_pulls[b->n_push_pulls++] = *to;
 }
 
 static void on_stream_ping(
-        void *ctx, const struct swim_addr *to, const char *node, uint32_t seq, uint32_t timeout_ms)
+        void *ctx, const struct swim_addr *to, const char *, uint32_t seq, uint32_t timeout_ms)
 {
         struct swim_fixture *b = ctx;
 
-        (void)node; /* The sequence number is enough to identify a ping. */
+        /* The sequence number is enough to identify a ping. */
         if (b->n_streams == SWIM_FIXTURE_RECORD_MAX)
                 return;
         b->streams[b->n_streams].to = *to;

@@ -7,9 +7,8 @@
 #include "test/lib/literal.h"
 #include "test/lib/unit.h"
 
-static char *no_env(const char *name)
+static char *no_env(const char *)
 {
-        (void)name;
         return nullptr;
 }
 

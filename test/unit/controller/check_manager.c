@@ -758,11 +758,10 @@ TEST(rejected_service_does_not_affect_others, .rows = ARRAY_LEN(bad_service_faul
 }
 
 /* Simulates MetalLB's own CRD, for which the API server prunes the unknown status fields. */
-static void prune(void *ctx, const char *resource, cJSON *object)
+static void prune(void *, const char *resource, cJSON *object)
 {
         cJSON *status = cJSON_GetObjectItem(object, "status");
 
-        (void)ctx;
         if (strcmp(resource, "ipaddresspools") != 0)
                 return;
         cJSON_DeleteItemFromObject(status, "conditions");

@@ -192,7 +192,7 @@ TEST(client_that_keeps_reverting_the_record_causes_no_loop)
         controller_fixture_fini(&s);
 }
 
-static int reject_record(void *ctx UNUSED, const struct fake_cluster_request *req)
+static int reject_record(void *, const struct fake_cluster_request *req)
 {
         return strstr(req->body, REQUEST_RECORD_ANNOTATION) ? FAKE_CLUSTER_WEBHOOK_403 : FAKE_CLUSTER_NONE;
 }

@@ -101,7 +101,7 @@ static const struct {
                 "{'ip':'1.0.0.4'},{'ip':'10.0.0.8'}]}" },
 };
 
-static int reject_holder(void *ctx UNUSED, const struct fake_cluster_request *req)
+static int reject_holder(void *, const struct fake_cluster_request *req)
 {
         return strcmp(req->name, "holder") == 0 ? FAKE_CLUSTER_WEBHOOK_403 : FAKE_CLUSTER_NONE;
 }
@@ -193,7 +193,7 @@ TEST(label_that_is_not_read_costs_no_ip)
         controller_fixture_fini(&s);
 }
 
-static int delay_large(void *ctx UNUSED, const struct fake_cluster_request *req)
+static int delay_large(void *, const struct fake_cluster_request *req)
 {
         return strncmp(req->name, "large", 5) == 0 ? FAKE_CLUSTER_DELAY_RESPONSE : FAKE_CLUSTER_NONE;
 }

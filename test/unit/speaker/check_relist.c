@@ -98,9 +98,8 @@ static void reply_list(struct fake_conn *c, const char *target)
         fake_reply(c, 200, "Content-Type: application/json\r\n", buf_str(&b));
 }
 
-static void serve(void *ctx, struct fake_conn *c, const struct fake_request *req)
+static void serve(void *, struct fake_conn *c, const struct fake_request *req)
 {
-        (void)ctx;
         if (strcmp(req->method, "GET") != 0 || strstr(req->target, "servicel2statuses") ||
                 strstr(req->target, "configurationstates")) {
                 fake_reply(c, 403, "", "{}"); /* Writes are irrelevant to this test. */
@@ -129,15 +128,13 @@ static void force_relist(void)
 
 /* ---- speaker ---- */
 
-static void on_dataplane_event(void *ctx, const struct dataplane_event *ev)
+static void on_dataplane_event(void *, const struct dataplane_event *ev)
 {
-        (void)ctx;
         l2control_on_dataplane_event(w.l2, ev);
 }
 
-static void publish(void *ctx, struct desired *d)
+static void publish(void *, struct desired *d)
 {
-        (void)ctx;
         if (!d->is_partial) {
                 memset(w.is_desired, 0, sizeof(w.is_desired));
                 w.n_desired = 0;
@@ -152,9 +149,8 @@ static void publish(void *ctx, struct desired *d)
         dataplane_publish(w.dataplane, d);
 }
 
-static void on_closed(void *ctx)
+static void on_closed(void *)
 {
-        (void)ctx;
         w.n_closed++;
 }
 
@@ -188,9 +184,8 @@ static void fixture_open(void)
                 0);
 }
 
-static bool two_closed(void *ctx)
+static bool two_closed(void *)
 {
-        (void)ctx;
         return w.n_closed == 2;
 }
 
@@ -206,9 +201,8 @@ static void fixture_close(void)
         metrics_free(w.reg);
 }
 
-static bool all_is_desired(void *ctx)
+static bool all_is_desired(void *)
 {
-        (void)ctx;
         return w.n_desired == SERVICES && w.n_watches == 5;
 }
 
@@ -250,9 +244,8 @@ static void read_replies(void)
         }
 }
 
-static void client_main(void *arg)
+static void client_main(void *)
 {
-        (void)arg;
         for (unsigned i = 0; !p.stop; i = (i + 1) % REQUESTED_VIPS) {
                 if (send(p.fd, p.frames[i], p.len, 0) == (ssize_t)p.len) {
                         p.sent[i]++;
@@ -272,9 +265,8 @@ static bool sent_enough(void *ctx)
         return p.n_sent >= *(const unsigned *)ctx;
 }
 
-static bool first_answer(void *ctx)
+static bool first_answer(void *)
 {
-        (void)ctx;
         lan_send(p.fd, p.frames[0], p.len);
         fake_run_for(&w.loop, 2);
         read_replies();

@@ -196,9 +196,8 @@ static bool is_gossip_target(const struct swim *s, const struct swim_node *n)
                 (n->state == SWIM_DEAD && s->now_ms - n->changed_ms <= s->tuning->gossip_to_dead);
 }
 
-bool swim_is_alive(const struct swim *s, const struct swim_node *n)
+bool swim_is_alive(const struct swim *, const struct swim_node *n)
 {
-        (void)s; /* unused, but required by the predicate signature */
         return n->state == SWIM_ALIVE;
 }
 

@@ -185,14 +185,13 @@ static inline int read_uint64(struct unpack_state *r, uint64_t d, struct unpack_
         return on_int(r, ret, (int64_t)d);
 }
 
-static inline struct unpack_value read_root(const struct unpack_state *r)
+static inline struct unpack_value read_root(const struct unpack_state *)
 {
-        (void)r; /* unused, but required by the parser's callback signature */
         return (struct unpack_value){ .kind = VALUE_NIL };
 }
 
 #define msgpack_unpack_struct(name)    struct parser##name
-#define msgpack_unpack_func(ret, name) static inline UNUSED ret parser##name
+#define msgpack_unpack_func(ret, name) [[maybe_unused]] static inline ret parser##name
 #define msgpack_unpack_callback(name)  read##name
 #define msgpack_unpack_object          struct unpack_value
 #define msgpack_unpack_user            struct unpack_state

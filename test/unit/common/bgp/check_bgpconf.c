@@ -27,7 +27,7 @@ static struct {
         struct buf text;
 } f;
 
-static int find_secret(void *ctx UNUSED, const struct bgppeer *peer, const struct bgppeer_secret **ret)
+static int find_secret(void *, const struct bgppeer *peer, const struct bgppeer_secret **ret)
 {
         const bool is_for_other_nodes = f.unread_peers && strstr(f.unread_peers, peer->meta.name);
 

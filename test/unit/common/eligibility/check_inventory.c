@@ -108,7 +108,7 @@ TEST(new_time_does_not_renew_the_wait)
         ck_assert(is_unavailable_at(START_MS + 1));
 }
 
-static bool is_alive(void *ctx UNUSED, const char *node UNUSED)
+static bool is_alive(void *, const char *)
 {
         return true;
 }

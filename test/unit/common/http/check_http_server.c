@@ -387,7 +387,7 @@ TEST(unread_responses_are_limited)
 
 static unsigned n_iterations;
 
-static void count_iteration(uv_prepare_t *p UNUSED)
+static void count_iteration(uv_prepare_t *)
 {
         n_iterations++;
 }

@@ -362,7 +362,7 @@ static size_t on_curl_write(char *p, size_t size, size_t n, void *ctx)
         return size * n;
 }
 
-static size_t on_curl_read(char *p, size_t size UNUSED, size_t n UNUSED, void *ctx)
+static size_t on_curl_read(char *p, size_t, size_t, void *ctx)
 {
         unsigned *sent = ctx;
 

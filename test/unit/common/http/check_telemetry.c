@@ -68,7 +68,7 @@ static void on_scrape(void *ctx)
         ((struct fixture *)ctx)->n_scrapes++;
 }
 
-static int fake_send(void *ctx, struct kube_request **ret UNUSED, const struct kube_call *call)
+static int fake_send(void *ctx, struct kube_request **, const struct kube_call *call)
 {
         struct fixture *fx = ctx;
 

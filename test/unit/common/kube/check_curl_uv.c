@@ -17,8 +17,7 @@
 static atomic_bool hangs, has_timed_out;
 static atomic_uint n_started, n_finished;
 
-int getaddrinfo(const char *name UNUSED, const char *service UNUSED, const struct addrinfo *req UNUSED,
-        struct addrinfo **pai UNUSED)
+int getaddrinfo(const char *, const char *, const struct addrinfo *, struct addrinfo **)
 {
         n_started++;
         for (unsigned ms = 0; hangs && ms < HANG_MS; ms++)
@@ -30,21 +29,21 @@ int getaddrinfo(const char *name UNUSED, const char *service UNUSED, const struc
 }
 
 /* In a static link, libc's function would bring a second getaddrinfo() with it. */
-void freeaddrinfo(struct addrinfo *ai UNUSED)
+void freeaddrinfo(struct addrinfo *)
 {
 }
 
-static bool lookup_has_started(void *ctx UNUSED)
+static bool lookup_has_started(void *)
 {
         return n_started > 0;
 }
 
-static bool lookups_have_finished(void *ctx UNUSED)
+static bool lookups_have_finished(void *)
 {
         return n_finished == n_started;
 }
 
-static void on_done(void *ctx UNUSED, CURL *easy UNUSED, CURLcode code)
+static void on_done(void *, CURL *, CURLcode code)
 {
         ck_assert_int_eq(code, CURLE_COULDNT_RESOLVE_HOST);
 }

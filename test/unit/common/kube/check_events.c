@@ -562,7 +562,7 @@ TEST(denial_after_server_start_is_retried)
         fixture_close(&w);
 }
 
-static void ignore(void *ctx UNUSED, const struct kube_response *res UNUSED)
+static void ignore(void *, const struct kube_response *)
 {
 }
 

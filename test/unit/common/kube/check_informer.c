@@ -167,7 +167,7 @@ static void ignore_response(void *ctx, const struct kube_response *res)
         *(bool *)ctx = kube_response_code(res) == 0;
 }
 
-static int ignore_data(void *ctx UNUSED, const char *bytes UNUSED, size_t len UNUSED)
+static int ignore_data(void *, const char *, size_t)
 {
         return 0;
 }

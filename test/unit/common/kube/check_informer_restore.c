@@ -4,7 +4,7 @@
 
 static unsigned n_restores;
 
-static void on_restore(void *ctx UNUSED)
+static void on_restore(void *)
 {
         n_restores++;
 }

@@ -382,7 +382,7 @@ TEST(connection_refused_is_reported)
         client_fixture_close(&w);
 }
 
-static void handler_large_body(void *ctx, struct fake_conn *c, const struct fake_request *req UNUSED)
+static void handler_large_body(void *ctx, struct fake_conn *c, const struct fake_request *)
 {
         struct client_fixture *w = ctx;
         char body[3001];

@@ -247,8 +247,7 @@ TEST(unauthorized_with_same_token_is_reported)
 
 static char *changing_file;
 
-static void handler_rotate_and_reject(
-        void *ctx UNUSED, struct fake_conn *c, const struct fake_request *req UNUSED)
+static void handler_rotate_and_reject(void *, struct fake_conn *c, const struct fake_request *)
 {
         static unsigned n;
         char text[16];

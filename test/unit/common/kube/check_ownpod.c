@@ -39,12 +39,12 @@ static void on_uid(void *ctx, const char *uid)
         w->n_null_uids += uid == nullptr;
 }
 
-static int ignore_data(void *ctx UNUSED, const char *bytes UNUSED, size_t len UNUSED)
+static int ignore_data(void *, const char *, size_t)
 {
         return 0;
 }
 
-static void ignore_response(void *ctx UNUSED, const struct kube_response *res UNUSED)
+static void ignore_response(void *, const struct kube_response *)
 {
 }
 

@@ -87,7 +87,7 @@ TEST(finds_by_namespace_and_name)
         ck_assert_uint_eq(store_count(s), 2);
 }
 
-static int count_until(void *ctx, const struct object *o UNUSED)
+static int count_until(void *ctx, const struct object *)
 {
         return --*(int *)ctx == 0 ? -EINTR : 0;
 }

@@ -57,7 +57,7 @@ static void count_calls(void *ctx)
         ++*(unsigned *)ctx;
 }
 
-static void on_timer_noop(uv_timer_t *t UNUSED)
+static void on_timer_noop(uv_timer_t *)
 {
 }
 

@@ -10,9 +10,8 @@ static struct buf events;
 static struct tree entries;
 static struct announced_spread spread;
 
-static void warn(void *ctx, const struct object *o, const char *message)
+static void warn(void *, const struct object *o, const char *message)
 {
-        (void)ctx;
         buf_addf(&events, "%s: %.12s;", o->name, strstr(message, "because ") + strlen("because "));
 }
 

@@ -744,9 +744,8 @@ static struct {
         char message[ANNOUNCED_TEXT_MAX];
 } warnings;
 
-static void count_warning(void *ctx, const char *resource, cJSON *o)
+static void count_warning(void *, const char *resource, cJSON *o)
 {
-        (void)ctx;
         if (strcmp(resource, "events") != 0 ||
                 strcmp(json_str_at(o, "reason", ""), ANNOUNCED_EVENT_REASON) != 0)
                 return;

@@ -17,7 +17,7 @@ static struct {
         char last[1024]; /* "namespace reason: message" */
 } warnings;
 
-static void note_warning(void *ctx UNUSED, const char *resource, cJSON *o)
+static void note_warning(void *, const char *resource, cJSON *o)
 {
         const bool is_warning =
                 strcmp(resource, "events") == 0 && strcmp(json_str_at(o, "type", ""), "Warning") == 0;
@@ -368,7 +368,7 @@ TEST(endpointslices_are_not_watched_without_need, .rows = 2)
 
 static char slices_request[8192]; /* The path and the query of the latest one. */
 
-static int note_slices_request(void *ctx UNUSED, const struct fake_cluster_request *req)
+static int note_slices_request(void *, const struct fake_cluster_request *req)
 {
         if (strcmp(req->resource, "endpointslices") == 0)
                 (void)snprintf(slices_request, sizeof(slices_request), "%s", req->target);
@@ -580,7 +580,7 @@ TEST(condition_of_another_installation_stays, .rows = 3)
         controller_fixture_fini(&f);
 }
 
-static bool has_written(void *ctx UNUSED)
+static bool has_written(void *)
 {
         return writes() > 0;
 }

@@ -165,7 +165,7 @@ TEST(ip_stays_recorded_for_as_long_as_the_service_has_it, .rows = 2)
         EXPECT_AFTER(100, "False", "");
 }
 
-static bool has_b(void *ctx UNUSED)
+static bool has_b(void *)
 {
         return strcmp(service_ip(&f, "s"), B) == 0;
 }

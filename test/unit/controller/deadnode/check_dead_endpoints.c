@@ -69,7 +69,7 @@ static const struct {
                         SLICE("internal", DEAD("a")) } },
 };
 
-static const struct service *find_service(void *ctx UNUSED, const char *ns, const char *name)
+static const struct service *find_service(void *, const char *ns, const char *name)
 {
         static const struct service services[] = {
                 { .meta.name = "web", .is_load_balancer = true, .n_ingress = 1 },
@@ -89,7 +89,7 @@ static const struct service *find_service(void *ctx UNUSED, const char *ns, cons
         return nullptr;
 }
 
-static bool is_silent(void *ctx UNUSED, const char *node)
+static bool is_silent(void *, const char *node)
 {
         return strcmp(node, "silent") == 0;
 }

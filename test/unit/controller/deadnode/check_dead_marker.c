@@ -93,19 +93,19 @@ static void put_service(void)
                 "'status':{'loadBalancer':{'ingress':[{'ip':'192.0.2.100'}]}}}");
 }
 
-static int inject_fault(void *ctx UNUSED, const struct fake_cluster_request *q)
+static int inject_fault(void *, const struct fake_cluster_request *q)
 {
         return f.faulty_resource && strcmp(q->resource, f.faulty_resource) == 0 ? f.fault : FAKE_CLUSTER_NONE;
 }
 
-static const struct informer *cache(void *ctx UNUSED, const char *resource)
+static const struct informer *cache(void *, const char *resource)
 {
         const struct informer *inf = strcmp(resource, "nodes") == 0 ? f.nodes : f.services;
 
         return informer_is_synced(inf) ? inf : nullptr;
 }
 
-static bool may_write(void *ctx UNUSED, unsigned for_ms UNUSED)
+static bool may_write(void *, unsigned)
 {
         return f.is_leader;
 }
@@ -149,16 +149,16 @@ static void setup(void)
         fake_run_for(&f.loop, 1000);
 }
 
-static void ignore(void *ctx UNUSED)
+static void ignore(void *)
 {
 }
 
-static void on_kube_closed(void *ctx UNUSED)
+static void on_kube_closed(void *)
 {
         fake_cluster_close(f.api);
 }
 
-static void on_marker_closed(void *ctx UNUSED)
+static void on_marker_closed(void *)
 {
         informer_close(f.nodes, ignore, nullptr);
         informer_close(f.services, ignore, nullptr);

@@ -206,7 +206,7 @@ TEST(leads_then_hands_over)
         fixture_fini(&s);
 }
 
-static void count_response(void *ctx, UNUSED const struct kube_response *res)
+static void count_response(void *ctx, const struct kube_response *)
 {
         count_call(ctx);
 }

@@ -379,11 +379,10 @@ TEST(repeated_pool_rename_is_not_a_conflict)
         controller_fixture_fini(&s);
 }
 
-static void assert_ip_unchanged(void *ctx, const char *resource, cJSON *object)
+static void assert_ip_unchanged(void *, const char *resource, cJSON *object)
 {
         const cJSON *list = json_at(object, "status.loadBalancer.ingress");
 
-        (void)ctx;
         if (strcmp(resource, "services") == 0)
                 ck_assert_str_eq(json_str_at(cJSON_GetArrayItem(list, 0), "ip", ""), "10.0.0.8");
 }

@@ -26,7 +26,7 @@ static void put_report(struct controller_fixture *s, bool has_conflict)
         fake_cluster_put(s->api, "configurationstates", buf_str(&b));
 }
 
-static void count_events(void *ctx, const char *resource UNUSED, cJSON *object)
+static void count_events(void *ctx, const char *, cJSON *object)
 {
         struct controller_fixture *s = ctx;
 

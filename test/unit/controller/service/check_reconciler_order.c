@@ -29,11 +29,10 @@ static unsigned count_without_advertisement(const struct controller_fixture *s)
         return n;
 }
 
-static int delay_service_writes(void *ctx, const struct fake_cluster_request *q)
+static int delay_service_writes(void *, const struct fake_cluster_request *q)
 {
         bool is_service_write = strcmp(q->method, "PATCH") == 0 && strcmp(q->resource, "services") == 0;
 
-        (void)ctx;
         return is_service_write ? FAKE_CLUSTER_DELAY_REQUEST : FAKE_CLUSTER_NONE;
 }
 

@@ -301,12 +301,10 @@ TEST(repeated_drift_is_rate_limited)
 }
 
 /* Simulates upstream MetalLB's CRDs, whose status lacks these fields. */
-static void prune(void *ctx, const char *resource, cJSON *object)
+static void prune(void *, const char *, cJSON *object)
 {
         cJSON *status = cJSON_GetObjectItem(object, "status");
 
-        (void)ctx;
-        (void)resource;
         cJSON_DeleteItemFromObject(status, "conditions");
         cJSON_DeleteItemFromObject(status, "withheldIPv4");
         cJSON_DeleteItemFromObject(status, "withheldIPv6");

@@ -332,7 +332,7 @@ TEST(denied_patch_is_retried_rarely)
         fixture_fini(&s);
 }
 
-static int deny_bad(void *ctx UNUSED, const struct fake_cluster_request *q)
+static int deny_bad(void *, const struct fake_cluster_request *q)
 {
         return strcmp(q->name, "bad") == 0 && strcmp(q->method, "GET") != 0 ? 403 : FAKE_CLUSTER_NONE;
 }
@@ -530,7 +530,7 @@ TEST(stop_lets_in_flight_jobs_finish)
         fixture_fini(&s);
 }
 
-static int stop_and_deny(void *ctx, const struct fake_cluster_request *q UNUSED)
+static int stop_and_deny(void *ctx, const struct fake_cluster_request *)
 {
         writer_stop(((struct fixture *)ctx)->w);
         return 403;

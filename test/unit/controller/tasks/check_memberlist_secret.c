@@ -32,7 +32,7 @@ static bool is_closed(void *ctx)
 
 /* This handler runs in the loop's poll phase. A close that starts here finishes closing the task's timer
  * before the canceled request completes, so the request's callback is the one that frees the task. */
-static void on_request(void *ctx, struct fake_conn *c, const struct fake_request *req UNUSED)
+static void on_request(void *ctx, struct fake_conn *c, const struct fake_request *)
 {
         struct fixture *f = ctx;
 

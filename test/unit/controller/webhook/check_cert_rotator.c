@@ -44,7 +44,7 @@ static int inject_fault(void *ctx, const struct fake_cluster_request *q)
         return 403;
 }
 
-static void on_cert(void *ctx, const char *crt UNUSED, const char *key UNUSED)
+static void on_cert(void *ctx, const char *, const char *)
 {
         ((struct fixture *)ctx)->n_certs++;
 }
@@ -185,7 +185,7 @@ TEST(files_are_served_while_denial_is_unconfirmed, .rows = 3)
         ck_assert_int_eq(rmdir(dir), 0);
 }
 
-static int delay_secret_watch(void *ctx UNUSED, const struct fake_cluster_request *q)
+static int delay_secret_watch(void *, const struct fake_cluster_request *q)
 {
         const bool is_secret_watch = strcmp(q->resource, "secrets") == 0 && strstr(q->target, "watch=");
 

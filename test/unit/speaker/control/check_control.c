@@ -26,33 +26,32 @@ static struct fixture {
         unsigned n_l2_leaves, n_left, n_config_checks;
 } f;
 
-static int stub_open(void *self UNUSED, const struct control_host *host)
+static int stub_open(void *, const struct control_host *host)
 {
         f.host = host;
         f.slots = view_reserve_slots(host->view, sizeof(unsigned), sizeof(unsigned));
         return 0;
 }
 
-static void stub_close(void *self UNUSED, struct closer *owner UNUSED)
+static void stub_close(void *, struct closer *)
 {
 }
 
-static void on_object(void *self UNUSED, const struct resource_type *type UNUSED,
-        const struct object *old UNUSED, const struct object *now UNUSED)
+static void on_object(void *, const struct resource_type *, const struct object *, const struct object *)
 {
 }
 
-static void on_synced(void *self UNUSED)
+static void on_synced(void *)
 {
         buf_adds(&f.calls, "synced;");
 }
 
-static void on_pod_uid(void *self UNUSED, const char *uid UNUSED)
+static void on_pod_uid(void *, const char *)
 {
 }
 
 /* The slots count how often the Service and its first claim have been presented. */
-static void update(void *self UNUSED, const struct view_change *c)
+static void update(void *, const struct view_change *c)
 {
         unsigned *service = view_service_slot(f.slots, c->service),
                  *claim = view_claim_slot(f.slots, c->service->claims);
@@ -61,27 +60,27 @@ static void update(void *self UNUSED, const struct view_change *c)
                 view_count_endpoints(c->service, "n1"));
 }
 
-static void withdraw(void *self UNUSED, const struct view_change *c)
+static void withdraw(void *, const struct view_change *c)
 {
         buf_addf(&f.calls, "withdraw %s lost=%d;", announce_reason_name(c->reason), c->lost != nullptr);
 }
 
-static void ignore(void *self UNUSED)
+static void ignore(void *)
 {
 }
 
-static uint64_t deadline(const void *self UNUSED)
+static uint64_t deadline(const void *)
 {
         return UINT64_MAX;
 }
 
-static void check_config(void *self UNUSED, struct buf *errors)
+static void check_config(void *, struct buf *errors)
 {
         f.n_config_checks++;
         buf_adds(errors, "stub error");
 }
 
-static struct control_readiness ready(const void *self UNUSED)
+static struct control_readiness ready(const void *)
 {
         return (struct control_readiness){ .is_ready = true, .problem = "stub problem" };
 }
@@ -91,21 +90,21 @@ static void leave(void *self)
         control_find_successor(f.control, self);
 }
 
-static void on_successor(void *self, bool is_expected UNUSED)
+static void on_successor(void *self, bool)
 {
         control_left(f.control, self);
 }
 
-static void on_peers(void *ctx UNUSED, const struct ip *ips UNUSED, size_t n UNUSED, size_t n_starting UNUSED)
+static void on_peers(void *, const struct ip *, size_t, size_t)
 {
 }
 
-static void on_l2_leave(void *ctx UNUSED, bool deleted UNUSED)
+static void on_l2_leave(void *, bool)
 {
         f.n_l2_leaves++;
 }
 
-static void on_left(void *ctx UNUSED)
+static void on_left(void *)
 {
         f.n_left++;
 }

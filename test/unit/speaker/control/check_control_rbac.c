@@ -13,7 +13,7 @@
 #include "test/lib/kube/fake_kube.h"
 #include "test/lib/unit.h"
 
-static void on_publish(void *ctx UNUSED, struct desired *d)
+static void on_publish(void *, struct desired *d)
 {
         desired_free(d);
 }

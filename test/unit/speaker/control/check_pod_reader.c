@@ -39,7 +39,7 @@ static void on_request(void *ctx, struct fake_conn *c, const struct fake_request
                 fake_reply(c, f->status, "", f->body);
 }
 
-static void on_own(void *ctx, int code, const struct pod *const *pods UNUSED, size_t n)
+static void on_own(void *ctx, int code, const struct pod *const *, size_t n)
 {
         struct fixture *f = ctx;
 
@@ -100,7 +100,7 @@ static const struct {
         { 0, "", -ECANCELED },
 };
 
-static void ignore_response(void *ctx UNUSED, const struct kube_response *res UNUSED)
+static void ignore_response(void *, const struct kube_response *)
 {
 }
 

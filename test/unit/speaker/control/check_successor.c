@@ -124,7 +124,7 @@ static void reply(struct fake_conn *c, struct answer a)
                 fake_reply(c, a.status, "", body);
 }
 
-static void on_request(void *ctx UNUSED, struct fake_conn *c, const struct fake_request *req)
+static void on_request(void *, struct fake_conn *c, const struct fake_request *req)
 {
         if (strcmp(req->target, "/apis/apps/v1/namespaces/lb/daemonsets/ds") == 0)
                 reply(c, exits[f.row].daemon_set);
@@ -136,18 +136,18 @@ static void on_request(void *ctx UNUSED, struct fake_conn *c, const struct fake_
                                 "{'metadata':{'resourceVersion':'1'},'items':[{'metadata':{'name':'n1'}}]}" });
 }
 
-static void on_verdict(void *ctx UNUSED, enum successor_verdict verdict)
+static void on_verdict(void *, enum successor_verdict verdict)
 {
         f.n_verdicts++;
         f.verdict = verdict;
         f.verdict_ms = uv_now(&f.loop);
 }
 
-static void ignore_change(void *ctx UNUSED, const struct object *old UNUSED, const struct object *now UNUSED)
+static void ignore_change(void *, const struct object *, const struct object *)
 {
 }
 
-static void ignore(void *ctx UNUSED)
+static void ignore(void *)
 {
 }
 

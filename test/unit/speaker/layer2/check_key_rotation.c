@@ -49,7 +49,7 @@ static void change_secret(struct fixture *f, const char *secret, bool starts_rot
         }
 }
 
-static void on_event(void *ctx UNUSED, const struct dataplane_event *ev UNUSED)
+static void on_event(void *, const struct dataplane_event *)
 {
 }
 

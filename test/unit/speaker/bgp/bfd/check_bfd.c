@@ -24,7 +24,7 @@ static struct {
         struct bfd_session session;
 } router;
 
-static void on_change(void *ctx UNUSED, bool path_failed)
+static void on_change(void *, bool path_failed)
 {
         changes++;
         failures += path_failed;
@@ -263,7 +263,7 @@ TEST(two_routers_share_the_port)
         ck_assert_uint_eq(failures, 2);
 }
 
-static void remove_both(void *ctx UNUSED, bool path_failed UNUSED)
+static void remove_both(void *, bool)
 {
         client = bfd_client_free(client);
         second = bfd_client_free(second);
@@ -277,7 +277,7 @@ TEST(a_callback_may_remove_clients)
         ck_assert(!client && changes == 0);
 }
 
-static void on_router_timer(uv_timer_t *timer UNUSED)
+static void on_router_timer(uv_timer_t *)
 {
         step_router();
 }

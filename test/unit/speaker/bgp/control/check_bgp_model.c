@@ -77,7 +77,7 @@ static bool lacks_router_label(const struct reference_route *route)
         return f.since.lacked_router_label && route->router.b[3] == 1;
 }
 
-static bool was_deletion_pending(const struct reference_route *route UNUSED)
+static bool was_deletion_pending(const struct reference_route *)
 {
         return f.model.is_stale && f.since.was_deletion_pending;
 }

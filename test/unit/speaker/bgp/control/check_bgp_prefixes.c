@@ -44,8 +44,7 @@ static int set(size_t claim, uint64_t prefix, size_t adv, uint32_t weight)
         return bgp_prefixes_set(&f.table, &f.claims[claim], &route, 1, weight);
 }
 
-static void record(
-        void *ctx UNUSED, size_t peer UNUSED, const struct ip_prefix *prefix, const struct bgp_attributes *a)
+static void record(void *, size_t, const struct ip_prefix *prefix, const struct bgp_attributes *a)
 {
         buf_addf(&f.sent, "%c%u", a ? '+' : '-', (unsigned)ip_to_u128(&prefix->ip).lo);
         if (!a)

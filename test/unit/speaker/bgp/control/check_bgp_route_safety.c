@@ -68,8 +68,7 @@ static unsigned named_communities(unsigned peer, const struct ip_prefix *prefix)
         return named;
 }
 
-static void on_send(
-        void *ctx UNUSED, size_t index, const struct ip_prefix *prefix, const struct bgp_attributes *a)
+static void on_send(void *, size_t index, const struct ip_prefix *prefix, const struct bgp_attributes *a)
 {
         const unsigned peer = (unsigned)(f.routes.node.peers[index]->active->name[0] - '0');
         struct sent_route *route = &f.sent[peer][prefix->len == 32 ? prefix->ip.b[3] : N_IPS];
@@ -112,7 +111,7 @@ static void end_lost_sessions(void)
 
 /* ---- the speaker ---- */
 
-static void present(void *ctx UNUSED, const struct view_change *change)
+static void present(void *, const struct view_change *change)
 {
         (void)bgp_routes_update(&f.routes, change->service, change->service->claims);
 }

@@ -113,7 +113,7 @@ TEST(too_many_communities_are_reported)
 
 static struct l2control *layer2;
 
-static void discard(void *ctx UNUSED, struct desired *d)
+static void discard(void *, struct desired *d)
 {
         desired_free(d);
 }

@@ -35,7 +35,7 @@ static void run_once(unsigned turn, const char *awaited)
         (void)uv_run(&loop, UV_RUN_NOWAIT);
 }
 
-static void on_status(void *ctx UNUSED, void *peer_ctx, const struct bgp_session_status *status)
+static void on_status(void *, void *peer_ctx, const struct bgp_session_status *status)
 {
         struct router *r = peer_ctx;
 

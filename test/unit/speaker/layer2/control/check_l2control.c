@@ -153,11 +153,8 @@ static void put_basics(struct fixture *r)
 
 /* ---- fixture ---- */
 
-static void on_peers(void *ctx, const struct ip *ips, size_t n, size_t n_starting UNUSED)
+static void on_peers(void *, const struct ip *, size_t, size_t)
 {
-        (void)ctx;
-        (void)ips;
-        (void)n;
 }
 
 static void on_api_checked(void *ctx, bool reachable)
@@ -199,11 +196,11 @@ static void on_nodes(void *ctx, const struct node_macs_address *v, size_t n)
                                         v[i].has_speaker ? "+" : "", v[i].node, octet);
 }
 
-static void on_synced(void *ctx UNUSED)
+static void on_synced(void *)
 {
 }
 
-static void on_left(void *ctx UNUSED)
+static void on_left(void *)
 {
 }
 
@@ -1192,7 +1189,7 @@ static void put_speaker_pod(struct fixture *r, const char *name, const char *nod
         fake_kube_put(r->api, "/api/v1/namespaces/lb/pods", json);
 }
 
-static void ignore_left(void *ctx UNUSED)
+static void ignore_left(void *)
 {
 }
 

@@ -87,7 +87,7 @@ static void on_closed(void *ctx)
         ++*(unsigned *)ctx;
 }
 
-static void keep(void *fixture UNUSED)
+static void keep(void *)
 {
 }
 

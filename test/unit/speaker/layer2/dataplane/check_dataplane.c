@@ -270,16 +270,13 @@ static int packet_sockets(void)
         return n;
 }
 
-static bool no_sockets(struct dataplane_fixture *b, const void *arg)
+static bool no_sockets(struct dataplane_fixture *, const void *)
 {
-        (void)b;
-        (void)arg;
         return packet_sockets() == 0;
 }
 
-static bool links_reported(struct dataplane_fixture *b, const void *arg)
+static bool links_reported(struct dataplane_fixture *b, const void *)
 {
-        (void)arg;
         return b->n_link_events > 0;
 }
 
@@ -335,9 +332,8 @@ TEST(replies_are_rate_limited_per_sender, .timeout_s = 60)
         dataplane_fixture_stop(&b);
 }
 
-static bool warned(struct dataplane_fixture *b, const void *arg)
+static bool warned(struct dataplane_fixture *b, const void *)
 {
-        (void)arg;
         return b->n_warnings > 0;
 }
 

@@ -53,7 +53,7 @@ static const struct {
         { "it has joined and does not announce yet", "127.0.0.2", JOINED, true, 0, 1500 },
 };
 
-static bool has_members(struct dataplane_fixture *b, const void *arg UNUSED)
+static bool has_members(struct dataplane_fixture *b, const void *)
 {
         return b->n_members > 0;
 }
@@ -104,7 +104,7 @@ TEST(members_are_reported_when_the_wait_is_over, .rows = ARRAY_LEN(peers))
         dataplane_fixture_stop(&b);
 }
 
-static bool has_two_members(struct dataplane_fixture *b, const void *arg UNUSED)
+static bool has_two_members(struct dataplane_fixture *b, const void *)
 {
         return b->n_members == 2;
 }

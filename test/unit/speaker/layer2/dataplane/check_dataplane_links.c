@@ -247,9 +247,8 @@ static bool all_open(struct dataplane_fixture *b, const void *n)
         return open == *(const size_t *)n;
 }
 
-static bool all_removed(struct dataplane_fixture *b, const void *unused)
+static bool all_removed(struct dataplane_fixture *b, const void *)
 {
-        (void)unused;
         return b->n_links == 0;
 }
 
@@ -555,9 +554,8 @@ TEST(only_allowed_nic_replies)
         dataplane_fixture_stop(&b);
 }
 
-static bool both_open(struct dataplane_fixture *b, const void *unused)
+static bool both_open(struct dataplane_fixture *b, const void *)
 {
-        (void)unused;
         return b->n_links == 2 && b->links[0].arp == LINK_STATE_USABLE &&
                 b->links[1].arp == LINK_STATE_USABLE;
 }
@@ -608,9 +606,8 @@ static void kill_socket(const char *interface, const char *victim, int not_this)
         ck_abort_msg("no packet socket on %s", interface);
 }
 
-static bool reopened(struct dataplane_fixture *b, const void *arg)
+static bool reopened(struct dataplane_fixture *b, const void *)
 {
-        (void)arg;
         return dataplane_fixture_metric(b, "metallb_layer2_socket_reopened_total") == 1;
 }
 
@@ -679,12 +676,8 @@ static void on_failure(void *ctx, bool open, const char *message)
         (void)snprintf(f->message, sizeof(f->message), "%s", message);
 }
 
-static void no_frame(void *ctx, const uint8_t *frame, size_t len, uint64_t at_ns)
+static void no_frame(void *, const uint8_t *, size_t, uint64_t)
 {
-        (void)ctx;
-        (void)frame;
-        (void)len;
-        (void)at_ns;
 }
 
 /* Container interfaces come and go constantly. Failing to open a socket on a removed interface is an error

@@ -111,7 +111,7 @@ TEST(announces_a_thousand_vips_in_priority_order, .rows = 2)
         dataplane_fixture_stop(&b);
 }
 
-static bool first_vip_has_answered(struct dataplane_fixture *b UNUSED, const void *fd)
+static bool first_vip_has_answered(struct dataplane_fixture *, const void *fd)
 {
         uint8_t mac[6];
 
@@ -251,12 +251,12 @@ int install_allocation_hooks(void (*on_malloc)(const volatile void *p, size_t si
 
 static thread_local unsigned n_allocations;
 
-static void count_allocation(const volatile void *p UNUSED, size_t size UNUSED)
+static void count_allocation(const volatile void *, size_t)
 {
         n_allocations++;
 }
 
-static void ignore_free(const volatile void *p UNUSED)
+static void ignore_free(const volatile void *)
 {
 }
 

@@ -35,9 +35,8 @@ static int add_pod(void)
         return lan_socket("pod0", true);
 }
 
-static bool both_open(struct dataplane_fixture *b, const void *unused)
+static bool both_open(struct dataplane_fixture *b, const void *)
 {
-        (void)unused;
         return b->n_links == 2 && b->links[0].arp == LINK_STATE_USABLE &&
                 b->links[1].arp == LINK_STATE_USABLE;
 }

@@ -182,14 +182,13 @@ struct group_expectation {
         bool member;
 };
 
-static bool group_matches(struct dataplane_fixture *b, const void *arg)
+static bool group_matches(struct dataplane_fixture *, const void *arg)
 {
         const struct group_expectation *g = arg;
         FILE *f = fopen("/proc/net/igmp6", "r");
         char line[256], name[32], group[40];
         bool member = false;
 
-        (void)b;
         ck_assert_ptr_nonnull(f);
         while (fgets(line, sizeof(line), f))
                 if (sscanf(line, "%*d %31s %39s", name, group) == 2 && strcmp(name, g->interface) == 0)
@@ -285,13 +284,12 @@ static const struct many_groups_case {
         { 200, "2048" }, /* A socket then holds about thirty groups, and no sizable filter program. */
 };
 
-static bool group_count_is(struct dataplane_fixture *b, const void *n)
+static bool group_count_is(struct dataplane_fixture *, const void *n)
 {
         FILE *f = fopen("/proc/net/igmp6", "r");
         char line[256], group[40];
         unsigned have = 0;
 
-        (void)b;
         ck_assert_ptr_nonnull(f);
         while (fgets(line, sizeof(line), f))
                 if (sscanf(line, "%*d a0 %39s", group) == 1)

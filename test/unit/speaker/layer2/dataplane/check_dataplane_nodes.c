@@ -42,17 +42,17 @@ static void run_for(struct dataplane_fixture *b, uint64_t ms)
                 dataplane_fixture_step(b);
 }
 
-static bool is_node(struct dataplane_fixture *b, const void *arg UNUSED)
+static bool is_node(struct dataplane_fixture *b, const void *)
 {
         return checks_find_node(&b->inline_loop->checks, 0, remote_mac) != nullptr;
 }
 
-static bool was_claimed(struct dataplane_fixture *b, const void *arg UNUSED)
+static bool was_claimed(struct dataplane_fixture *b, const void *)
 {
         return b->inline_loop->vips.v[0].claim_ifindex != 0;
 }
 
-static bool sweep_timer_is_stopped(struct dataplane_fixture *b, const void *arg UNUSED)
+static bool sweep_timer_is_stopped(struct dataplane_fixture *b, const void *)
 {
         return !uv_is_active((uv_handle_t *)&b->inline_loop->checks.sweep_timer);
 }
@@ -137,7 +137,7 @@ TEST(claims_of_a_node_are_no_conflicts, .rows = 2)
         dataplane_fixture_stop(&b);
 }
 
-static bool pods_were_taken(struct dataplane_fixture *b, const void *arg UNUSED)
+static bool pods_were_taken(struct dataplane_fixture *b, const void *)
 {
         size_t n;
 

@@ -126,9 +126,8 @@ TEST(sends_three_arp_probes)
         dataplane_fixture_stop(&b);
 }
 
-static bool has_link(struct dataplane_fixture *b, const void *arg)
+static bool has_link(struct dataplane_fixture *b, const void *)
 {
-        (void)arg;
         return b->n_links > 0 && b->links[0].arp == LINK_STATE_USABLE;
 }
 
@@ -153,15 +152,13 @@ TEST(probing_waits_for_an_interface)
         dataplane_fixture_stop(&b);
 }
 
-static bool has_no_socket(struct dataplane_fixture *b, const void *arg)
+static bool has_no_socket(struct dataplane_fixture *b, const void *)
 {
-        (void)arg;
         return b->n_links > 0 && b->links[0].ndp == LINK_STATE_NO_SOCKET;
 }
 
-static bool republish_until_result(struct dataplane_fixture *b, const void *arg)
+static bool republish_until_result(struct dataplane_fixture *b, const void *)
 {
-        (void)arg;
         PUBLISH_PROBE_FIRST(b, "192.0.2.10", "192.0.2.11", "2001:db8::10");
         return b->n_unanswered > 0;
 }
@@ -231,15 +228,13 @@ TEST(closes_while_probing, .rows = 12)
         dataplane_fixture_stop(&b);
 }
 
-static bool two_members(struct dataplane_fixture *b, const void *arg)
+static bool two_members(struct dataplane_fixture *b, const void *)
 {
-        (void)arg;
         return b->n_members == 2;
 }
 
-static bool resumed(struct dataplane_fixture *b, const void *arg)
+static bool resumed(struct dataplane_fixture *b, const void *)
 {
-        (void)arg;
         return b->n_resumed > 0;
 }
 

@@ -60,7 +60,7 @@ static unsigned best_mac(const struct dataplane_fixture *b, const char *vip)
         return (unsigned)link.mac[4] << 8 | link.mac[5];
 }
 
-static bool shares_lan(struct dataplane_fixture *b, const void *unused UNUSED)
+static bool shares_lan(struct dataplane_fixture *b, const void *)
 {
         const struct dataplane_ifaces *t = &b->inline_loop->ifaces;
 
@@ -79,7 +79,7 @@ static void expect_choice(struct dataplane_fixture *b, int fd, const char *vip, 
         ck_assert_uint_eq(best_mac(b, vip), mac);
 }
 
-static bool is_burst_over(struct dataplane_fixture *b, const void *unused UNUSED)
+static bool is_burst_over(struct dataplane_fixture *b, const void *)
 {
         return announce_deadline(b->inline_loop->announcer.schedule) == UINT64_MAX;
 }

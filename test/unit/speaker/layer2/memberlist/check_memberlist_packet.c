@@ -433,9 +433,8 @@ TEST(unpacks_compound_and_compressed_messages, .rows = ARRAY_LEN(each_rows))
         ck_assert_msg(bad == each_rows[_i].bad, "%s: %u bad", each_rows[_i].name, bad);
 }
 
-static void count_bytes(void *ctx, const uint8_t *bytes, size_t n)
+static void count_bytes(void *ctx, const uint8_t *, size_t n)
 {
-        (void)bytes;
         *(size_t *)ctx += n;
 }
 

@@ -205,10 +205,8 @@ static void on_user(void *ctx, const struct swim_addr *from, const uint8_t *byte
                 memberlist_send_user(m->g, from, bytes, n);
 }
 
-static bool user_message_returned(struct loopback_members *r, const void *arg)
+static bool user_message_returned(struct loopback_members *, const void *)
 {
-        (void)r;
-        (void)arg;
         return n_user_messages == 2;
 }
 
@@ -511,12 +509,11 @@ static int dial_member(struct loopback_members *r, unsigned i)
         return dial_member_from(r, i, 1);
 }
 
-static bool is_closed_by_peer(struct loopback_members *r, const void *arg)
+static bool is_closed_by_peer(struct loopback_members *, const void *arg)
 {
         char c[1000];
         ssize_t n;
 
-        (void)r;
         do
                 n = recv(*(const int *)arg, c, sizeof(c), MSG_DONTWAIT);
         while (n > 0);

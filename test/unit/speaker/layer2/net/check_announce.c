@@ -34,20 +34,18 @@ struct fixture {
         unsigned first, n_own; /* the current range of VIPs; see set_vips() */
 };
 
-static bool may_announce(void *ctx, const struct ip *ip, unsigned ifindex)
+static bool may_announce(void *ctx, const struct ip *, unsigned ifindex)
 {
         struct fixture *fx = ctx;
 
-        (void)ip;
         fx->n_checks++;
         return ifindex != fx->denied_iface;
 }
 
-static unsigned primary_iface(void *ctx, const struct ip *ip)
+static unsigned primary_iface(void *ctx, const struct ip *)
 {
         const struct fixture *fx = ctx;
 
-        (void)ip;
         return fx->primary_iface;
 }
 

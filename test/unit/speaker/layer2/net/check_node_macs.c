@@ -43,7 +43,7 @@ static const struct linktab_link *get_link(void *ctx, unsigned ifindex)
         return ifindex == DOWN ? nullptr : &((struct fixture *)ctx)->link;
 }
 
-static bool ask(void *ctx, const struct linktab_link *l UNUSED, const struct ip *ip)
+static bool ask(void *ctx, const struct linktab_link *, const struct ip *ip)
 {
         struct fixture *f = ctx;
 

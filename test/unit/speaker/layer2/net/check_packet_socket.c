@@ -12,17 +12,13 @@
 static int precision_status;
 
 /* Replaces libpcap's function. No test in this file reads a timestamp. */
-int pcap_set_tstamp_precision(pcap_t *p UNUSED, int precision UNUSED)
+int pcap_set_tstamp_precision(pcap_t *, int)
 {
         return precision_status;
 }
 
-static void on_frame(void *ctx, const uint8_t *frame, size_t len, uint64_t at_ns)
+static void on_frame(void *, const uint8_t *, size_t, uint64_t)
 {
-        (void)ctx;
-        (void)frame;
-        (void)len;
-        (void)at_ns;
 }
 
 static void on_state(void *ctx, bool open, const char *error)
@@ -34,9 +30,8 @@ static void on_state(void *ctx, bool open, const char *error)
         *(bool *)ctx = true;
 }
 
-static void on_closed(void *ctx)
+static void on_closed(void *)
 {
-        (void)ctx;
 }
 
 static void open_and_close(enum ip_family family, uint32_t buffer_bytes)

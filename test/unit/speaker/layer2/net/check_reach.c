@@ -34,15 +34,13 @@ static struct {
         bool close, closed; /* close: the next reply closes the module */
 } seen;
 
-static void on_closed(void *ctx)
+static void on_closed(void *)
 {
-        (void)ctx;
         seen.closed = true;
 }
 
-static void on_reply(void *ctx, const uint8_t mac[static 6], uint32_t token, bool reset UNUSED)
+static void on_reply(void *, const uint8_t mac[static 6], uint32_t token, bool)
 {
-        (void)ctx;
         seen.n++;
         seen.token = token;
         memcpy(seen.mac, mac, 6);
@@ -59,7 +57,7 @@ static void on_message(
         on_reply(ctx, mac, 0, false);
 }
 
-static bool allow_query(void *ctx UNUSED, const struct ip *ip UNUSED)
+static bool allow_query(void *, const struct ip *)
 {
         seen.n_queries += !seen.refuse_queries;
         return !seen.refuse_queries;

@@ -357,9 +357,8 @@ TEST(used_interfaces_survive_truncation)
         fixture_fini(&r);
 }
 
-static size_t unannounced_ips(void *ctx, struct ip *ips, size_t max)
+static size_t unannounced_ips(void *, struct ip *ips, size_t max)
 {
-        (void)ctx;
         ck_assert_uint_ge(max, 3);
         for (uint8_t i = 0; i < 3; i++)
                 ips[i] = (struct ip){ IP_V4, { 192, 0, 2, (uint8_t)(100 + i) } };

@@ -436,9 +436,8 @@ TEST(candidate_list_without_this_node_is_no_change)
 /* ---- more eligible nodes than fit in a candidate list ---- */
 
 static enum node_meta_reach only_n3(
-        void *ctx, const char *node, const struct ip *ip, const char *const *interfaces, size_t n)
+        void *, const char *node, const struct ip *ip, const char *const *interfaces, size_t n)
 {
-        (void)ctx;
         ck_assert(ip->family == IP_V4 && n == 1 && strcmp(interfaces[0], "vlan100") == 0);
         return strcmp(node, "n3") == 0 ? NODE_META_REACHABLE : NODE_META_UNREACHABLE;
 }

@@ -20,18 +20,16 @@
 static struct view_script w;
 static unsigned down; /* Bit i is set if the speaker on node "n<i>" is down. */
 
-static bool is_alive(void *ctx, const char *node)
+static bool is_alive(void *, const char *node)
 {
         unsigned long i = strtoul(node + 1, nullptr, 10);
 
-        (void)ctx;
         return i < 32 ? !(down >> i & 1) : i < 100;
 }
 
 /* The nodes from n100 on have no speaker. */
-static bool has_speaker(void *ctx, const char *node)
+static bool has_speaker(void *, const char *node)
 {
-        (void)ctx;
         return strtoul(node + 1, nullptr, 10) < 100;
 }
 
@@ -104,10 +102,8 @@ static void put_endpoints(unsigned id, unsigned nodes)
         exec("slice e%u s%02u%s", id, id, buf_str(&b));
 }
 
-static void ignore_change(void *ctx, const struct l2view_change *c)
+static void ignore_change(void *, const struct l2view_change *)
 {
-        (void)ctx;
-        (void)c;
 }
 
 static void settle(void)
