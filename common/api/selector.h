@@ -19,7 +19,7 @@ struct kv_digest { /* The hashes of a label's key and value. */
 };
 
 /* Whether an object has labels that were not read, and what selector_matches() assumes of them. */
-enum kv_rest {
+enum kv_rest : uint8_t {
         KV_COMPLETE,
         KV_REST_FAILS,
         KV_REST_MATCHES,
@@ -32,7 +32,7 @@ struct kv_list { /* Key-value pairs with unique keys, sorted by key. */
         };
         uint32_t n;
         uint16_t n_digests;
-        uint8_t rest; /* An enum kv_rest. */
+        enum kv_rest rest;
 };
 
 /* Copies a JSON object of strings (labels, annotations, spec.selector) into the arena. Members that are not

@@ -5,13 +5,13 @@
 #include "common/base/base.h"
 #include "common/base/err.h"
 
-enum ip_family { IP_NONE = 0, IP_V4 = 4, IP_V6 = 6 };
+enum ip_family : uint8_t { IP_NONE = 0, IP_V4 = 4, IP_V6 = 6 };
 
 /* An address in network byte order. An IPv4 address occupies b[0..3] and the other bytes are zero, so
  * memcmp() and struct assignment are safe. An IPv4-mapped address (::ffff:1.2.3.4) parses as IPv4, as in
  * MetalLB. */
 struct ip {
-        uint8_t family; /* An enum ip_family value. */
+        enum ip_family family;
         uint8_t b[16];
 };
 

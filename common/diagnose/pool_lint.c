@@ -85,7 +85,7 @@ void pool_lint_subnets_fini(struct pool_lint_subnets *s)
 /* ---- ranges outside the subnets ---- */
 
 /* True if a pool of @family could be taken from the subnet. */
-static bool is_usable(const struct ip_prefix *p, uint8_t family)
+static bool is_usable(const struct ip_prefix *p, enum ip_family family)
 {
         return p->ip.family == family && p->len < ip_bits(&p->ip) && !ip_is_link_local(&p->ip);
 }
@@ -93,7 +93,7 @@ static bool is_usable(const struct ip_prefix *p, uint8_t family)
 /* Lists the usable subnets of @family and returns their number. Subnets that several nodes share hide those
  * of a single interface, which are usually Pod networks. */
 static size_t format_subnets(
-        char out[static SUBNETS_TEXT_MAX], const struct pool_lint_subnets *s, uint8_t family)
+        char out[static SUBNETS_TEXT_MAX], const struct pool_lint_subnets *s, enum ip_family family)
 {
         size_t min_links = 1, n = 0, len = 0;
         char ip[IP_TEXT_MAX];

@@ -5,7 +5,7 @@
  * itself. The speaker and the CLI both order candidates with this code. Pure: no I/O, clock or logging. */
 #include "common/base/base.h"
 
-enum fitness { /* Ordered from best to worst. The values are part of the ownership protocol. */
+enum fitness : uint8_t { /* Ordered from best to worst. The values are part of the ownership protocol. */
         FITNESS_FIT,
         FITNESS_OFF_SUBNET, /* No usable interface is on the VIP's subnet. */
         FITNESS_CUT_OFF, /* The node cannot reach the API server, and a peer is better informed. */

@@ -61,7 +61,7 @@ static void forget(struct ipam *m, struct ipam_svc *s, const struct ip *ip)
 }
 
 /* Forgets the oldest address of @family if there is one too many. The address that @s owns counts too. */
-static void enforce_limit(struct ipam *m, struct ipam_svc *s, uint8_t family)
+static void enforce_limit(struct ipam *m, struct ipam_svc *s, enum ip_family family)
 {
         size_t n = ipam_svc_has_family(s, family);
 

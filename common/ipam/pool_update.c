@@ -26,7 +26,7 @@ struct staged_pool { /* One pool of the new state. */
 struct accepted_range { /* A range of a pool that has passed the overlap check. */
         struct tree_node node;
         struct u128 first, last;
-        uint8_t family;
+        enum ip_family family;
         size_t pool_index; /* Index into pool_update.v. */
 };
 
@@ -105,7 +105,7 @@ static int accepted_cmp(struct tree_node *a, struct tree_node *b)
         return accepted_key_cmp(&container_of(a, struct accepted_range, node)->first, b);
 }
 
-static void add_range(struct buf *b, uint8_t family, struct u128 first, struct u128 last)
+static void add_range(struct buf *b, enum ip_family family, struct u128 first, struct u128 last)
 {
         struct ip x = ip_from_u128(family, first), y = ip_from_u128(family, last);
         char text[IP_TEXT_MAX];

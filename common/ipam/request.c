@@ -29,7 +29,7 @@ bool request_has_ip(const struct request *q, const struct ip *ip)
         return false;
 }
 
-const struct ip *request_find_family(const struct ip *v, size_t n, uint8_t family)
+const struct ip *request_find_family(const struct ip *v, size_t n, enum ip_family family)
 {
         for (size_t i = 0; i < n; i++)
                 if (v[i].family == family)
@@ -37,7 +37,7 @@ const struct ip *request_find_family(const struct ip *v, size_t n, uint8_t famil
         return nullptr;
 }
 
-const struct ip *request_recorded_ip(const struct request *q, uint8_t family)
+const struct ip *request_recorded_ip(const struct request *q, enum ip_family family)
 {
         return request_find_family(q->recorded, q->n_recorded, family);
 }

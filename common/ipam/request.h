@@ -67,8 +67,8 @@ struct request {
         const char *former_message, *allocated_message;
         /* The status lacks the second of those. Either it is new, or another client has replaced it as a whole. */
         bool lacks_conditions;
-        /* By family: the enum former_cause to record if the Service loses an address through this request. */
-        uint8_t loss_causes[2];
+        /* By family: the cause to record if the Service loses an address through this request. */
+        enum former_cause loss_causes[2];
         /* Other evidence shows that this controller assigned the addresses in the status. The annotation
          * alone is not enough, because it can be lost when the object is replaced. */
         bool current_is_confirmed;
@@ -85,9 +85,9 @@ uint32_t request_port(const char *protocol, uint16_t port);
 bool request_has_ip(const struct request *q, const struct ip *ip); /* True if @ip is requested. */
 
 /* Returns the address of @family among the @n in @v, or nullptr. */
-const struct ip *request_find_family(const struct ip *v, size_t n, uint8_t family);
+const struct ip *request_find_family(const struct ip *v, size_t n, enum ip_family family);
 /* Returns the recorded address of @family, or nullptr. */
-const struct ip *request_recorded_ip(const struct request *q, uint8_t family);
+const struct ip *request_recorded_ip(const struct request *q, enum ip_family family);
 
 /* Parses the request of @s into @ret. Strings are borrowed from @s and @ns_labels or allocated in @a, so all
  * three must outlive @ret. */

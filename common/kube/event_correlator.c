@@ -35,7 +35,7 @@
 #define RETRY_AFTER_MAX_S 300
 #define NAME_MAX_BYTES    253 /* Maximum length of a Kubernetes object name (RFC 1123 subdomain). */
 
-enum event_entry_state { ENTRY_CACHED, ENTRY_NEW, ENTRY_DELAYED, ENTRY_IN_FLIGHT };
+enum event_entry_state : uint8_t { ENTRY_CACHED, ENTRY_NEW, ENTRY_DELAYED, ENTRY_IN_FLIGHT };
 
 /* A tree node keyed by the hash of some strings. Equal hashes are assumed to mean equal strings. */
 struct event_digest {
@@ -75,8 +75,8 @@ struct event_entry {
         /* The timestamp in the name. It is ahead of first_ns after the clock was set back. */
         uint64_t name_ns;
         unsigned count, count_written; /* Occurrences so far, and as of the start of the last write. */
-        uint8_t state; /* An enum event_entry_state. */
-        uint8_t type; /* An enum event_type. */
+        enum event_entry_state state;
+        enum event_type type;
         uint8_t tries;
         bool exists; /* The Event exists on the server. */
 };
@@ -313,7 +313,7 @@ static void add_entry(struct event_correlator *c, uint64_t now_ms, uint64_t wall
         c->last_ns = MAX(wall_ns, c->last_ns + 1);
         e->name_ns = c->last_ns;
         e->first_ns = e->last_ns = wall_ns;
-        e->type = (uint8_t)spec->type;
+        e->type = spec->type;
         e->count = 1;
         e->recorded_ms = now_ms;
         e->state = ENTRY_NEW;

@@ -27,7 +27,7 @@
 #define EVENT_MESSAGE_MAX 1024
 #define EVENT_TRIES_MAX   8 /* Maximum attempts for one write of an Event, spread over about two minutes. */
 
-enum event_type { EVENT_NORMAL, EVENT_WARNING };
+enum event_type : uint8_t { EVENT_NORMAL, EVENT_WARNING };
 
 struct event_object { /* The Event's involvedObject. */
         /* If ns is "", the Event is created in the namespace "default". */

@@ -8,9 +8,7 @@
 
 #define INTERVAL_MS 1000 /* Time between two events after a burst. */
 
-enum announced_event_delay { CONFIG_DELAY, STARTUP_DELAY };
-
-static const unsigned delay_s[] = { [CONFIG_DELAY] = 10, [STARTUP_DELAY] = 30 };
+static const unsigned delay_s[] = { [ANNOUNCED_CONFIG_DELAY] = 10, [ANNOUNCED_STARTUP_DELAY] = 30 };
 
 static enum announced_event_delay delay_of(const char *reason)
 {
@@ -18,8 +16,8 @@ static enum announced_event_delay delay_of(const char *reason)
 
         for (size_t i = 0; i < ARRAY_LEN(config); i++)
                 if (strcmp(reason, config[i]) == 0)
-                        return CONFIG_DELAY;
-        return STARTUP_DELAY;
+                        return ANNOUNCED_CONFIG_DELAY;
+        return ANNOUNCED_STARTUP_DELAY;
 }
 
 static uint32_t cause_of(const char *reason)
@@ -65,7 +63,7 @@ void announced_event_update(struct announced_event_queue *q, struct announced_ev
         } else if (cause != e->cause) {
                 cancel(q, e);
                 e->cause = cause;
-                e->list = (uint8_t)delay_of(c->reason);
+                e->list = delay_of(c->reason);
                 e->due_ms = now_ms + (uint64_t)delay_s[e->list] * 1000;
                 TAILQ_INSERT_TAIL(&q->lists[e->list], e, link);
         }

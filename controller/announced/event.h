@@ -18,11 +18,13 @@
 #define ANNOUNCED_EVENT_REASON "NotAnnounced"
 #define ANNOUNCED_EVENT_BURST  100
 
+enum announced_event_delay : uint8_t { ANNOUNCED_CONFIG_DELAY, ANNOUNCED_STARTUP_DELAY };
+
 struct announced_event { /* The state of one Service. Zero-initialize before use. */
         TAILQ_ENTRY(announced_event) link;
         uint64_t due_ms;
         uint32_t cause, reported_cause; /* Hashes of condition reasons; 0 for none. */
-        uint8_t list; /* While @cause is not 0: the index of the list in which the event waits. */
+        enum announced_event_delay list; /* While @cause is not 0: the list in which the event waits. */
         bool is_seen; /* announced_event_update() has been called. */
 };
 

@@ -55,7 +55,7 @@ static const char *describe_missing_peer(struct model *m, const struct bgpconf_n
 const char *diagnose_bgp_describe_node(struct model *m, const struct diagnose_address_result *a, size_t node)
 {
         const struct diagnose_bgp_node *n = &a->bgp.nodes[node];
-        int family = a->claim->ip.family;
+        enum ip_family family = a->claim->ip.family;
 
         switch (n->state) {
         case DIAGNOSE_BGP_NOT_ELIGIBLE: return describe_ineligible(m, a, node);

@@ -77,7 +77,7 @@ static void parse_note(struct former_ip *x, const char *p)
                 return;
         (void)snprintf(at, sizeof(at), "%.*s", (int)strcspn(p, ")"), p);
         if (json_time(at, &x->lost_s) == 0)
-                x->cause = (uint8_t)cause;
+                x->cause = (enum former_cause)cause;
 }
 
 struct former_ips former_ips_parse(const char *message)

@@ -18,7 +18,7 @@
 #define FORMER_IPS_PER_FAMILY 4 /* One fewer while the Service has an IP of the family. */
 #define FORMER_IPS_RECENT_S   (24 * 3600) /* A loss counts as recent for this long. */
 
-enum former_cause {
+enum former_cause : uint8_t {
         FORMER_UNKNOWN, /* Format 1. */
         FORMER_CONFIGURATION, /* A pool has changed, or a label that a pool selects. */
         FORMER_REQUEST, /* The Service requested another IP or pool, or gave up the family. */
@@ -30,7 +30,7 @@ enum former_cause {
 
 struct former_ip {
         struct ip ip;
-        uint8_t cause; /* An enum former_cause. */
+        enum former_cause cause;
         bool is_temporary; /* The Service had this IP only until an earlier one came back. */
         int64_t lost_s; /* Unix time, which is the same for all losses from one edit; 0 for FORMER_UNKNOWN. */
 };

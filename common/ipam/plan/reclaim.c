@@ -3,7 +3,7 @@
 #include "common/ipam/plan/internal.h"
 
 /* A reclaim never costs the Service a family. */
-static bool fits_family(const struct request *q, const struct condition_ips *l, uint8_t family)
+static bool fits_family(const struct request *q, const struct condition_ips *l, enum ip_family family)
 {
         const bool is_wanted = family == IP_V4 ? q->want4 : q->want6;
         const bool is_optional = q->policy == SERVICE_PREFER_DUAL_STACK &&

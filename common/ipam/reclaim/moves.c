@@ -96,7 +96,7 @@ static void add_holder(struct reclaim_state *s, struct reclaim_slot *x, const st
 
 /* The user must learn why a change that they have named is not undone. */
 static bool find_unreverted(
-        struct former_ip *ret, const struct request *q, uint8_t family, struct reclaim_period period)
+        struct former_ip *ret, const struct request *q, enum ip_family family, struct reclaim_period period)
 {
         const struct former_ips l =
                 reclaim_losses(period.scope == RECLAIM_AT ? q->former_message : "", period);
@@ -118,7 +118,7 @@ static void choose_targets(
         struct former_ip target;
 
         for (struct reclaim_slot *x = pair; x < pair + 2; x++) {
-                const uint8_t family = x == pair ? IP_V4 : IP_V6;
+                const enum ip_family family = x == pair ? IP_V4 : IP_V6;
 
                 x->needs_sibling =
                         q.want4 && q.want6 && q.policy != SERVICE_PREFER_DUAL_STACK && !x->sibling->address;

@@ -61,8 +61,8 @@ bool reclaim_is_reverted(const struct ipam *m, const struct request *q, const st
         return !still_cannot_share && reclaim_is_allowed(m, q, &loss->ip);
 }
 
-bool reclaim_find_target(struct former_ip *ret, const struct ipam *m, const struct request *q, uint8_t family,
-        struct reclaim_period period)
+bool reclaim_find_target(struct former_ip *ret, const struct ipam *m, const struct request *q,
+        enum ip_family family, struct reclaim_period period)
 {
         const struct former_ips l = reclaim_losses(q->former_message, period);
 

@@ -33,8 +33,8 @@ bool reclaim_is_allowed(const struct ipam *m, const struct request *q, const str
 /* True if what has caused @loss no longer applies. */
 bool reclaim_is_reverted(const struct ipam *m, const struct request *q, const struct former_ip *loss);
 /* Finds the oldest such loss of @family in @period. */
-bool reclaim_find_target(struct former_ip *ret, const struct ipam *m, const struct request *q, uint8_t family,
-        struct reclaim_period period);
+bool reclaim_find_target(struct former_ip *ret, const struct ipam *m, const struct request *q,
+        enum ip_family family, struct reclaim_period period);
 /* True if a Service has the IP in spec.externalIPs or from another load balancer, so that no reclaim frees it. */
 static inline bool reclaim_is_foreign_use(enum ipam_reason r)
 {

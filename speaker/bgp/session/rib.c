@@ -2,9 +2,6 @@
 /* The Adj-RIB-Out of one peer. Pure: no I/O, clock or logging. */
 #include "speaker/bgp/session/rib.h"
 
-/* In the order of sending. Announcements go first, so that an IP stays reachable while its prefix length changes. */
-enum bgp_rib_action { NOT_QUEUED, ANNOUNCE, WITHDRAW };
-
 static struct bgp_table_entry *queued_route(struct tree_node *node)
 {
         return container_of(node, struct bgp_table_entry, queue_node);
@@ -17,7 +14,7 @@ static int cmp_updates(const struct bgp_table_entry *a, const struct bgp_table_e
                 return a->action - b->action;
         if (a->prefix.ip.family != b->prefix.ip.family)
                 return a->prefix.ip.family - b->prefix.ip.family;
-        return a->action == ANNOUNCE ? bgp_attributes_cmp(a->attributes, b->attributes) : 0;
+        return a->action == BGP_RIB_ANNOUNCE ? bgp_attributes_cmp(a->attributes, b->attributes) : 0;
 }
 
 static int cmp_queued(struct tree_node *a, struct tree_node *b)
@@ -30,17 +27,17 @@ static int cmp_queued(struct tree_node *a, struct tree_node *b)
 
 static void set_action(struct bgp_rib *rib, struct bgp_table_entry *route, enum bgp_rib_action action)
 {
-        if (route->action != NOT_QUEUED)
+        if (route->action != BGP_RIB_NOT_QUEUED)
                 tree_remove(&rib->queue, &route->queue_node);
         route->action = action;
-        if (action != NOT_QUEUED)
+        if (action != BGP_RIB_NOT_QUEUED)
                 (void)tree_insert(&rib->queue, &route->queue_node, cmp_queued);
 }
 
 /* Records that the router needs no further message about @route. Frees a withdrawn route. */
 static void settle(struct bgp_rib *rib, struct bgp_table_entry *route, bool is_advertised)
 {
-        set_action(rib, route, NOT_QUEUED);
+        set_action(rib, route, BGP_RIB_NOT_QUEUED);
         rib->n_advertised -= route->is_advertised;
         rib->n_advertised += is_advertised;
         route->is_advertised = is_advertised;
@@ -54,9 +51,9 @@ static void requeue(struct bgp_rib *rib, struct bgp_table_entry *route)
         bool is_wanted = route->attributes && (rib->families & bgp_afi_of(&route->prefix.ip));
 
         if (is_wanted)
-                set_action(rib, route, ANNOUNCE);
+                set_action(rib, route, BGP_RIB_ANNOUNCE);
         else if (route->is_advertised)
-                set_action(rib, route, WITHDRAW);
+                set_action(rib, route, BGP_RIB_WITHDRAW);
         else
                 settle(rib, route, false);
 }
@@ -125,7 +122,7 @@ void bgp_rib_encode_next(struct bgp_rib *rib, const struct bgp_path *path, struc
         struct tree_node *node = tree_first(&rib->queue);
         /* A copy, because settle() changes the route. */
         const struct bgp_table_entry first = *queued_route(node);
-        bool announces = first.action == ANNOUNCE;
+        bool announces = first.action == BGP_RIB_ANNOUNCE;
         struct bgp_update update;
 
         bgp_update_begin(&update, bgp_afi_of(&first.prefix.ip), path, announces ? first.attributes : nullptr);

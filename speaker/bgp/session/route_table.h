@@ -5,6 +5,10 @@
 #include "common/base/ip.h"
 #include "speaker/bgp/session/attribute_pool.h"
 
+/* In the order of sending. Announcements go first, so that an IP stays reachable while its prefix length
+ * changes. */
+enum bgp_rib_action : uint8_t { BGP_RIB_NOT_QUEUED, BGP_RIB_ANNOUNCE, BGP_RIB_WITHDRAW };
+
 struct bgp_table_entry {
         struct tree_node node;
         struct bgp_attributes *attributes; /* nullptr for a withdrawn route. */
@@ -12,7 +16,7 @@ struct bgp_table_entry {
 
         /* Only rib.c uses these. */
         bool is_advertised; /* The router has been sent some version of the route. */
-        uint8_t action; /* An enum bgp_rib_action. */
+        enum bgp_rib_action action;
         struct tree_node queue_node;
 };
 

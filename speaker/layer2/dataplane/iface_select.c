@@ -149,7 +149,7 @@ struct failover_link ifaces_best_link(
         struct failover_link link;
 
         link = (struct failover_link){ .lan = best && iface_can_send(&best->family[f]) ? best->index : 0,
-                .fitness = (uint8_t)fitness_of_links(best, on_subnet, require_subnet),
+                .fitness = fitness_of_links(best, on_subnet, require_subnet),
                 .ambiguous = !on_subnet && has_unaddressed_iface(t, v, best) };
         if (best)
                 memcpy(link.mac, best->mac, sizeof(link.mac));

@@ -5,7 +5,7 @@
 #include "common/base/ip.h"
 #include "common/election/fitness.h"
 
-enum failover_state { /* docs/development/failover-protocol.md has the state diagram. */
+enum failover_state : uint8_t { /* docs/development/failover-protocol.md has the state diagram. */
         FAILOVER_STANDBY, /* Another node owns the VIP, or is about to. This node does not answer. */
         FAILOVER_CHECKING_OWNER, /* The owner's speaker is away, and this node checks the owner's node. */
         FAILOVER_PROXYING, /* This node answers with the owner's MAC address while its speaker is away. */
@@ -26,7 +26,7 @@ static inline bool failover_state_answers(enum failover_state s)
 }
 
 /* Why a VIP moved from one node to another. */
-enum failover_move {
+enum failover_move : uint8_t {
         FAILOVER_MOVE_NONE, /* The event is not a move. */
         FAILOVER_MOVE_NODE_DOWN, /* The owner stopped answering on the network. */
         FAILOVER_MOVE_SPEAKER_DOWN, /* The owner's node is up, but its speaker did not return in time. */

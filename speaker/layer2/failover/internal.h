@@ -54,7 +54,8 @@ enum failover_watch { /* How closely this node follows a peer. Ordered from leas
         WATCH_CHECK, /* The peer is an owner whose speaker is away, so its node is pinged too. */
 };
 
-enum failover_ping_kind { /* A firewall may drop some kinds. They are ordered by their cost to the node. */
+/* A firewall may drop some kinds. They are ordered by their cost to the node. */
+enum failover_ping_kind : uint8_t {
         PING_ECHO, /* An echo request for the node's memberlist address. */
         PING_ALL_NODES, /* An echo request for ff02::1. */
         PING_GOSSIP_PORT, /* A SYN for the memberlist port. */
@@ -68,7 +69,8 @@ struct failover_path { /* An owner's node on one LAN on which it has VIPs. */
         struct ip sample; /* One of those VIPs. If possible it has a TCP port, which PING_VIP needs. */
         bool has_port; /* `sample` has one. */
         bool used; /* A VIP has needed the path since all VIPs were last evaluated. */
-        uint8_t kind; /* The kind of the next ping: the one that was last answered, and then each in turn. */
+        /* The kind of the next ping: the one that was last answered, and then each in turn. */
+        enum failover_ping_kind kind;
         uint32_t sent, acked; /* Sequence numbers of the last ping, and of the last one that was answered. */
         struct failover_replies replies;
 };
@@ -93,7 +95,7 @@ struct failover_burst { /* The current or last forwarding check of a scope. */
 
 struct failover_scope { /* The forwarding check of one peer, for the VIPs of one LAN and address family. */
         unsigned lan; /* 0 if the entry is free. */
-        uint8_t family;
+        enum ip_family family;
         bool wanted; /* The check should run. */
         bool decides_failback; /* A failback waits for its verdict. */
         bool pinged; /* The peer has answered a ping at some time. */
@@ -198,7 +200,9 @@ struct failover_slot { /* One node's last statement about one VIP. */
         uint32_t epoch;
         int32_t score;
         uint16_t flags;
-        uint8_t role, fitness, mac[6];
+        enum ownership_role role;
+        enum fitness fitness;
+        uint8_t mac[6];
         bool known; /* The node has made a statement since it started. */
         bool offered; /* The node may still accept an offer, because it has not confirmed the withdrawal. */
         bool dirty; /* The node has not confirmed this node's current statement. */
@@ -221,8 +225,8 @@ struct failover_tenure { /* What this node has learned since it became the owner
         uint64_t link_lost_ms; /* Since when the link is worse than `link_fitness`; 0 if it is not. */
         uint64_t quiet_until_ms; /* When the quiet time of a provisional owner ends; 0 if it has. */
         struct failover_peer *replaced; /* The previous owner, while the move has not been reported. */
-        uint8_t move; /* The cause of that move. */
-        uint8_t link_fitness;
+        enum failover_move move; /* The cause of that move. */
+        enum fitness link_fitness;
         bool provisional; /* No witness has shown yet that this node reaches the clients. */
         /* Nothing has arrived on the LAN since the takeover, although other hosts used to answer. */
         bool may_not_receive;
@@ -282,7 +286,7 @@ struct failover_vip { /* The state of the VIP at the same index in the desired s
          * nullptr, because loops compute the end of the array. n_listed is 0 until the list has been read. */
         struct failover_slot *slots;
         uint8_t n_slots, n_listed, n_dirty;
-        uint8_t state;
+        enum failover_state state;
         uint32_t epoch; /* Grows with each move; see epoch_is_final(). */
         struct failover_peer *owner; /* nullptr if unknown. */
         struct failover_peer *last_owner; /* Like `owner`, but stays set while the VIP has none. */
@@ -303,7 +307,7 @@ struct failover_vip { /* The state of the VIP at the same index in the desired s
         uint16_t endpoints_digest;
         /* The flags that this node states only to the owner, such as OWNERSHIP_WANTED. */
         uint16_t flags_for_owner;
-        uint8_t fitness; /* This node's own fitness; FITNESS_N before the first evaluation. */
+        enum fitness fitness; /* This node's own fitness; FITNESS_N before the first evaluation. */
         uint8_t stated_flags; /* OWNERSHIP_HELD and OWNERSHIP_NO_PROXY, as last stated. */
         uint8_t syns; /* Number of forwarding checks that began with this VIP, up to UNCHECKED_SYNS. */
         bool held : 1; /* The failback delay applies to this VIP. */

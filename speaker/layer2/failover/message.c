@@ -127,7 +127,7 @@ static void get_name(struct ownership_reader *r, char name[static OWNERSHIP_NAME
 
 static void get_address(struct ownership_reader *r, struct ip *ip)
 {
-        ip->family = (uint8_t)get(r, 1);
+        ip->family = (enum ip_family)get(r, 1);
         r->bad |= ip->family != IP_NONE && ip->family != IP_V4 && ip->family != IP_V6;
         get_bytes(r, ip->b, address_len(ip));
 }

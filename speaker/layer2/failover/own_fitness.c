@@ -146,7 +146,7 @@ void failover_update_fitness(struct failover *fo, struct failover_vip *v, uint64
 
         if (v->link_gen != fo->link_gen)
                 refresh_link(fo, v, now_ms);
-        v->fitness = (uint8_t)own_fitness(fo, v, now_ms);
+        v->fitness = own_fitness(fo, v, now_ms);
         if (has_flags(v, OWNERSHIP_FAILED | OWNERSHIP_OFF_LAN, OWNERSHIP_FAILED))
                 fo->self->check_failed_ms = now_ms;
         if (v->fitness != was)

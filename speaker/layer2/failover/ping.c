@@ -96,7 +96,7 @@ static void ping_with_next_kind(struct failover *fo, const struct failover_peer 
         struct failover_path *path, const struct failover_vip *v)
 {
         for (unsigned i = 0; i < PING_N_KINDS; i++) {
-                const unsigned kind = path->kind;
+                const enum failover_ping_kind kind = path->kind;
 
                 path->kind = (kind + 1) % PING_N_KINDS;
                 if (ping(fo, p, path, v, kind))

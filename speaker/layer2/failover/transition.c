@@ -59,7 +59,7 @@ void failover_enter(struct failover *fo, struct failover_vip *v, enum failover_s
         assert(state == FAILOVER_STANDBY || states[was].next & 1u << state);
         assert((v->owner == fo->self) == (role == OWNERSHIP_OWNER || role == OWNERSHIP_RECHECKING));
         failover_slot_mark(fo, v, failover_slot_find(v, failover_successor(v))); /* Withdraws the offer. */
-        v->state = (uint8_t)state;
+        v->state = state;
         v->since_ms = now_ms;
         v->next_in_line = false;
         if (!keeps_data)
@@ -116,7 +116,7 @@ void failover_acquire(struct failover *fo, struct failover_vip *v, struct failov
                 ev.move = FAILOVER_MOVE_NONE;
         if (provisional) {
                 v->tenure.replaced = previous;
-                v->tenure.move = (uint8_t)ev.move;
+                v->tenure.move = ev.move;
                 ev.move = FAILOVER_MOVE_NONE;
         }
         v->owner = v->last_owner = fo->self;

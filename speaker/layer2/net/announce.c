@@ -49,7 +49,7 @@ enum announce_priority { /* The ready queues, highest priority first. */
         N_PRIORITIES
 };
 
-enum announce_job_state { JOB_IDLE, JOB_READY, JOB_WAITING };
+enum announce_job_state : uint8_t { JOB_IDLE, JOB_READY, JOB_WAITING };
 
 struct announce_job { /* Every VIP has two jobs, so this struct is kept small. */
         union {
@@ -74,7 +74,7 @@ struct announce_job { /* Every VIP has two jobs, so this struct is kept small. *
         bool retry_pair; /* the pair at the cursor must be sent again */
         uint8_t retries; /* retries of that pair so far */
         uint8_t phase; /* completed phases; N_PHASES: the burst is over */
-        uint8_t state; /* enum announce_job_state */
+        enum announce_job_state state;
 };
 
 struct announce_bucket { /* A token bucket. */
@@ -273,7 +273,7 @@ static void jobs_remove(struct announce *a, struct announce_job_list *l, size_t 
         memmove(l->v + at, l->v + at + 1, (l->n - at) * sizeof(struct announce_job *));
 }
 
-static int iface_cmp(const struct announce_job *j, unsigned family, unsigned ifindex)
+static int iface_cmp(const struct announce_job *j, enum ip_family family, unsigned ifindex)
 {
         if (j->ip.family != family)
                 return j->ip.family < family ? -1 : 1;
@@ -282,7 +282,7 @@ static int iface_cmp(const struct announce_job *j, unsigned family, unsigned ifi
 
 /* Returns the position of the first interface of @family whose ifindex is at least @ifindex, or the insertion
  * point. */
-static size_t iface_position(const struct announce *a, unsigned family, unsigned ifindex)
+static size_t iface_position(const struct announce *a, enum ip_family family, unsigned ifindex)
 {
         size_t lo = 0, hi = a->ifaces.n;
 
@@ -350,7 +350,7 @@ void announce_add_iface(struct announce *a, enum ip_family family, unsigned ifin
         if (at < l->n && iface_cmp(l->v[at], family, ifindex) == 0)
                 start_burst(a, l->v[at]);
         else
-                jobs_add(a, l, at, jobs_new(&(struct ip){ .family = (uint8_t)family }, ifindex));
+                jobs_add(a, l, at, jobs_new(&(struct ip){ .family = family }, ifindex));
 }
 
 void announce_remove_iface(struct announce *a, enum ip_family family, unsigned ifindex)

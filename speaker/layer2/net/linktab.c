@@ -376,13 +376,13 @@ static void del_link(struct linktab *t, struct rtnl_span s, struct linktab_resul
         }
 }
 
-static bool ip_from_attr(struct ip *ret, unsigned family, const struct rtnl_attribute *a)
+static bool ip_from_attr(struct ip *ret, enum ip_family family, const struct rtnl_attribute *a)
 {
         size_t want = family == IP_V4 ? 4 : 16;
 
         if (a->value.len != want)
                 return false;
-        *ret = (struct ip){ .family = (uint8_t)family };
+        *ret = (struct ip){ .family = family };
         memcpy(ret->b, a->value.p, want);
         return true;
 }
@@ -401,7 +401,7 @@ static bool addr_parse(struct linktab_addr *ret, unsigned *ret_index, struct rtn
 {
         struct ip local = { .family = IP_NONE }, address = { .family = IP_NONE };
         struct ifaddrmsg head;
-        unsigned family;
+        enum ip_family family;
         struct rtnl_attribute a;
 
         if (!rtnl_take(&head, sizeof(head), &s))

@@ -37,7 +37,7 @@ static bool is_new(const struct forgetful *x, const struct request *q, const str
         return !has(x->before.ips, x->before.n, ip) && !has(q->current, q->n_current, ip);
 }
 
-static bool is_restored_or_pending(const struct request *q, uint8_t family)
+static bool is_restored_or_pending(const struct request *q, enum ip_family family)
 {
         const struct former_ips l = former_ips_parse(q->former_message);
         const struct ip *recorded = request_recorded_ip(q, family);

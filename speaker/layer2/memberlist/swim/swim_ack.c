@@ -5,7 +5,7 @@
 
 void swim_ping_due(struct swim *s, struct swim_ping *p)
 {
-        switch ((enum swim_ping_kind)p->kind) {
+        switch (p->kind) {
         case SWIM_PING_PROBE: swim_probe_timeout(s, p); break;
         case SWIM_PING_RELAY:
                 if (p->nack_requested)
@@ -27,7 +27,7 @@ void swim_handle_ack(struct swim *s, uint32_t seq)
                 return;
         }
         s->stats.acks++;
-        switch ((enum swim_ping_kind)p->kind) {
+        switch (p->kind) {
         case SWIM_PING_PROBE: swim_probe_end(s, p, -1); break;
         case SWIM_PING_RELAY: swim_relay_end(s, p, MEMBERLIST_MSG_ACK); break;
         case SWIM_PING_FAST:

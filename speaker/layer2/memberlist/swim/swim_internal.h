@@ -36,7 +36,7 @@
  * are limited to avoid a packet storm. */
 #define UNRESPONSIVE_FEW 8
 
-enum swim_timer_kind {
+enum swim_timer_kind : uint8_t {
         SWIM_TIMER_PROBE, /* the next periodic probe */
         SWIM_TIMER_GOSSIP,
         SWIM_TIMER_PUSH_PULL,
@@ -51,7 +51,7 @@ enum swim_timer_kind {
 struct swim_timer {
         struct tree_node node;
         uint64_t due_ms, seq; /* seq orders timers that are due at the same time */
-        uint8_t kind;
+        enum swim_timer_kind kind;
         bool armed, extended; /* extended: the timer has had its one extension after a stall */
 };
 
@@ -72,7 +72,8 @@ struct swim_node {
          * nonzero. */
         uint32_t refs;
         uint16_t port;
-        uint8_t n_addr, addr[16], vsn[MEMBERLIST_VSN_LEN], state; /* state is an enum swim_status. */
+        uint8_t n_addr, addr[16], vsn[MEMBERLIST_VSN_LEN];
+        enum swim_status state;
         char name[];
 };
 
@@ -84,7 +85,7 @@ struct swim_suspect_state {
         uint64_t next_ping_ms, ping_interval_ms;
 };
 
-enum swim_ping_kind {
+enum swim_ping_kind : uint8_t {
         SWIM_PING_PROBE, /* a periodic probe, or a probe triggered by a missed fast ping */
         SWIM_PING_FAST,
         SWIM_PING_FAST_INDIRECT, /* a fast ping sent through other members */
@@ -95,7 +96,7 @@ struct swim_ping { /* A ping in flight. It exists until it is acked or times out
         struct swim_timer timer;
         struct swim_ping *next; /* next ping in the same hash slot */
         uint32_t seq;
-        uint8_t kind;
+        enum swim_ping_kind kind;
         bool periodic; /* This is the periodic probe, whose outcome updates the health score. */
         /* A probe has sent its indirect pings, or a fast ping has been counted as missed. */
         bool indirect_sent;

@@ -56,7 +56,7 @@ void swim_member_of(const struct swim *s, const struct swim_node *n, struct swim
 {
         *ret = (struct swim_member){
                 .name = n->name,
-                .status = (enum swim_status)n->state,
+                .status = n->state,
                 .incarnation = n->incarnation,
                 .meta = n->meta,
                 .n_meta = n->n_meta,
@@ -128,7 +128,7 @@ void swim_node_set_state(struct swim *s, struct swim_node *n, enum swim_status s
         assert(n != s->self || state == SWIM_ALIVE || s->leaving);
         if (was_listed)
                 dead_list_remove(s, n);
-        n->state = (uint8_t)state;
+        n->state = state;
         n->changed_ms = s->now_ms;
         if (must_list)
                 dead_list_append(s, n);

@@ -26,7 +26,7 @@ struct swim_ping *swim_ping_new(struct swim *s, enum swim_ping_kind kind, uint64
 {
         struct swim_ping *p = xcalloc(1, sizeof(*p)), **slot;
 
-        p->kind = (uint8_t)kind;
+        p->kind = kind;
         p->seq = ++s->seq;
         p->sent_ms = s->now_ms;
         p->timer.kind = SWIM_TIMER_PING;

@@ -10,7 +10,8 @@ static struct ip_range ranges[RANGES_MAX];
 /* Returns ranges of both families, of which some are nested, equal or disjoint. */
 static struct ip_range make_range(size_t seed)
 {
-        const uint8_t family = seed % 5 == 0 ? IP_V6 : IP_V4, first = (uint8_t)(seed * 37 % 101);
+        const enum ip_family family = seed % 5 == 0 ? IP_V6 : IP_V4;
+        const uint8_t first = (uint8_t)(seed * 37 % 101);
         const uint8_t length = (uint8_t)(seed % 7 == 0 ? seed % 90 : seed % 3);
 
         return (struct ip_range){ { family, { first } }, { family, { (uint8_t)(first + length) } } };
