@@ -25,13 +25,13 @@
 #include "common/kube/config/execrun.h"
 #include "common/runtime/log.h"
 
-#define WATCH_INTERVAL_S     2
-#define COMPLETION_TIMEOUT_S 3 /* The shell is blocked meanwhile. */
-#define KIND(k)              (1u << SNAP_##k)
-#define BGP_KINDS            (KIND(BGPPEER) | KIND(BGPADV) | KIND(COMMUNITY) | KIND(BFDPROFILE))
-#define CONFIG_KINDS         (KIND(POOL) | KIND(L2ADV) | KIND(NODE) | KIND(CONFSTATE) | KIND(POD))
-#define CLUSTER_KINDS \
-        (CONFIG_KINDS | KIND(SERVICE) | KIND(ENDPOINTSLICE) | KIND(NAMESPACE) | KIND(L2STATUS) | BGP_KINDS)
+constexpr int WATCH_INTERVAL_S = 2;
+constexpr int COMPLETION_TIMEOUT_S = 3; /* The shell is blocked meanwhile. */
+#define KIND(k) (1u << SNAP_##k)
+constexpr unsigned BGP_KINDS = KIND(BGPPEER) | KIND(BGPADV) | KIND(COMMUNITY) | KIND(BFDPROFILE);
+constexpr unsigned CONFIG_KINDS = KIND(POOL) | KIND(L2ADV) | KIND(NODE) | KIND(CONFSTATE) | KIND(POD);
+constexpr unsigned CLUSTER_KINDS =
+        CONFIG_KINDS | KIND(SERVICE) | KIND(ENDPOINTSLICE) | KIND(NAMESPACE) | KIND(L2STATUS) | BGP_KINDS;
 
 /* The kinds of objects that each command reads. */
 static const unsigned command_kinds[CLI_N_COMMANDS] = {

@@ -6,7 +6,7 @@
 
 /* Maximum number of objects of one kind. It limits the arrays that common/diagnose/bounded.h does not
  * check. */
-#define CLI_OBJECTS_MAX 200000
+constexpr int CLI_OBJECTS_MAX = 200000;
 
 /* Runs the tool: parses the command line (skipping argv[0]), reads the cluster, prints the result and returns
  * the exit code. @program is the command name to show in help texts and errors. */

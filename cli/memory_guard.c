@@ -15,7 +15,8 @@
 #include "common/runtime/read_file.h"
 
 #define CGROUP_ROOT "/sys/fs/cgroup"
-#define CHECK_BYTES ((size_t)512 << 10) /* The resident size is read whenever this much has been allocated. */
+/* The resident size is read whenever this much has been allocated. */
+constexpr size_t CHECK_BYTES = 512 << 10;
 
 static size_t budget;
 static atomic_size_t unchecked;

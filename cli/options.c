@@ -10,14 +10,13 @@
 #include "common/base/json.h"
 #include "common/diagnose/completeness.h"
 
-#define SINCE_MAX_S (10 * 365 * 24 * 3600)
-#define FOR(c)      (1u << (c))
-#define FOR_ALL     0xffffffffu
-#define FOR_SNAPSHOT_COMMANDS \
-        (FOR(CLI_CMD_STATUS) | FOR(CLI_CMD_WHY) | FOR(CLI_CMD_WHO) | FOR(CLI_CMD_POOLS) | \
-                FOR(CLI_CMD_SPEAKERS) | FOR(CLI_CMD_BGP) | FOR(CLI_CMD_PLAN) | FOR(CLI_CMD_RECLAIM) | \
-                FOR(CLI_CMD_CHECK))
-#define FOR_CLUSTER_COMMANDS (FOR_SNAPSHOT_COMMANDS | FOR(CLI_CMD_BUG_REPORT))
+constexpr int SINCE_MAX_S = 10 * 365 * 24 * 3600;
+#define FOR(c) (1u << (c))
+constexpr unsigned FOR_ALL = 0xffffffffu;
+constexpr unsigned FOR_SNAPSHOT_COMMANDS = FOR(CLI_CMD_STATUS) | FOR(CLI_CMD_WHY) | FOR(CLI_CMD_WHO) |
+        FOR(CLI_CMD_POOLS) | FOR(CLI_CMD_SPEAKERS) | FOR(CLI_CMD_BGP) | FOR(CLI_CMD_PLAN) |
+        FOR(CLI_CMD_RECLAIM) | FOR(CLI_CMD_CHECK);
+constexpr unsigned FOR_CLUSTER_COMMANDS = FOR_SNAPSHOT_COMMANDS | FOR(CLI_CMD_BUG_REPORT);
 
 static const struct {
         enum cli_command command;

@@ -26,9 +26,9 @@ enum cli_command {
         CLI_N_COMMANDS
 };
 
-#define CLI_OPTIONS_FILES_MAX    64
-#define CLI_OPTIONS_GROUPS_MAX   64
-#define CLI_OPTIONS_SERVICES_MAX 1024
+constexpr int CLI_OPTIONS_FILES_MAX = 64;
+constexpr int CLI_OPTIONS_GROUPS_MAX = 64;
+constexpr int CLI_OPTIONS_SERVICES_MAX = 1024;
 
 struct cli_options { /* The parsed command line. Strings are borrowed from argv. */
         enum cli_command command;

@@ -30,13 +30,14 @@
 #include "controller/tasks/other_controllers.h"
 #include "controller/webhook/server.h"
 
-#define DRAIN_MS         2000 /* Shutdown: time allowed for writes in flight. */
-#define LEASE_RELEASE_MS 1600 /* Shutdown: time allowed for releasing the Lease, after the writes. */
-#define EVENT_FLUSH_MS   5000 /* Shutdown: time allowed for flushing events, counted from the first signal. */
-#define DRAIN_POLL_MS    10
+constexpr int DRAIN_MS = 2000; /* Shutdown: time allowed for writes in flight. */
+constexpr int LEASE_RELEASE_MS = 1600; /* Shutdown: time allowed for releasing the Lease, after the writes. */
+/* Shutdown: time allowed for flushing events, counted from the first signal. */
+constexpr int EVENT_FLUSH_MS = 5000;
+constexpr int DRAIN_POLL_MS = 10;
 /* Delay before checking for other controllers, so that the manager starts first. */
-#define BACKGROUND_CHECK_DELAY_MS 5000
-#define SERVICE_ACCOUNT_DIR       "/var/run/secrets/kubernetes.io/serviceaccount"
+constexpr int BACKGROUND_CHECK_DELAY_MS = 5000;
+#define SERVICE_ACCOUNT_DIR "/var/run/secrets/kubernetes.io/serviceaccount"
 
 struct controller {
         struct controller_options opt;

@@ -30,15 +30,15 @@
 #include "controller/status/pool.h"
 #include "controller/status/writer.h"
 
-#define NODES_RELIST_MS       60000 /* Interval for listing Nodes if they cannot be watched. */
-#define NODES_DENIED_RETRY_MS 600000 /* Retry interval if Nodes cannot be listed. */
-#define RETRY_MS              500
-#define LOG_INTERVAL_MS       60000
+constexpr int NODES_RELIST_MS = 60000; /* Interval for listing Nodes if they cannot be watched. */
+constexpr int NODES_DENIED_RETRY_MS = 600000; /* Retry interval if Nodes cannot be listed. */
+constexpr int RETRY_MS = 500;
+constexpr int LOG_INTERVAL_MS = 60000;
 /* Delay before selectors are rechecked, so that a burst of Service changes causes one check per pool. */
-#define SELECTOR_DEBOUNCE_MS 500
+constexpr int SELECTOR_DEBOUNCE_MS = 500;
 /* How long a Service keeps an address that is no longer in any pool. This covers the gap while a pool is
  * split or replaced. The speaker's grace period is longer. */
-#define ORPHAN_GRACE_MS 3000
+constexpr int ORPHAN_GRACE_MS = 3000;
 
 enum watched_kind { SERVICES, POOLS, NAMESPACES, NODES, L2ADVS, N_KINDS };
 

@@ -25,12 +25,12 @@
 #include "speaker/layer2/layer2.h"
 #include "speaker/options.h"
 
-#define MAX_OPEN_FILES       65536
-#define MMAP_THRESHOLD_BYTES (128 << 10)
-#define LEAVE_TIMEOUT_MS     4000 /* Longest wait for the announcers to leave. */
+constexpr int MAX_OPEN_FILES = 65536;
+constexpr int MMAP_THRESHOLD_BYTES = 128 << 10;
+constexpr int LEAVE_TIMEOUT_MS = 4000; /* Longest wait for the announcers to leave. */
 /* Longest wait for pending Kubernetes events to be written, counted from the signal. */
-#define EVENT_FLUSH_TIMEOUT_MS 4000
-#define DRAIN_POLL_MS          10
+constexpr int EVENT_FLUSH_TIMEOUT_MS = 4000;
+constexpr int DRAIN_POLL_MS = 10;
 
 struct speaker {
         struct speaker_options opt;

@@ -11,7 +11,7 @@
 #include "common/runtime/progflags.h"
 #include "speaker/layer2/net/frame_limit.h"
 
-#define REFRESH_MAX_S 86400
+constexpr int REFRESH_MAX_S = 86400;
 
 static const struct flag_def defs[] = {
         PROGFLAGS(struct speaker_options, " on 127.0.0.1"),

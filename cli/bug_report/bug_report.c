@@ -20,11 +20,11 @@
 #include "common/kube/kube.h"
 #include "common/kube/stream.h"
 
-#define OBJECT_MAX   (2u << 20) /* Maximum size of one object's JSON, in bytes. */
-#define LOG_QUERY    "tailLines=10000&timestamps=true"
-#define LOG_READ_MAX ((size_t)16 << 20) /* Bytes that are read from one log. */
-#define TIMEOUTS_MAX 3 /* After this many timeouts, no further request is sent. */
-#define STEM_MAX     70 /* Longest Pod or node name in a file name. */
+constexpr unsigned OBJECT_MAX = 2 << 20; /* Maximum size of one object's JSON, in bytes. */
+#define LOG_QUERY "tailLines=10000&timestamps=true"
+constexpr size_t LOG_READ_MAX = 16 << 20; /* Bytes that are read from one log. */
+constexpr int TIMEOUTS_MAX = 3; /* After this many timeouts, no further request is sent. */
+constexpr int STEM_MAX = 70; /* Longest Pod or node name in a file name. */
 
 struct bug_report_note { /* A file of the archive, or a missing part. */
         const char *part, *reason;

@@ -12,14 +12,14 @@
 #include "cli/commands/commands.h"
 #include "common/kube/config/conf.h"
 
-#define BUG_REPORT_DIR    "metallb-bug-report"
-#define BUG_REPORT_FORMAT 1
+#define BUG_REPORT_DIR "metallb-bug-report"
+constexpr int BUG_REPORT_FORMAT = 1;
 
 /* Limits. Whatever exceeds one of them is listed as missing. */
-#define BUG_REPORT_MAX      ((size_t)256 << 20) /* Bytes of all files. */
-#define BUG_REPORT_LIST_MAX ((size_t)64 << 20) /* Bytes of one list of objects. */
-#define BUG_REPORT_LOG_MAX  ((size_t)1 << 20) /* Bytes that are kept from the end of one log. */
-#define BUG_REPORT_PODS_MAX 50 /* Number of Pods whose logs are collected. */
+constexpr size_t BUG_REPORT_MAX = 256 << 20; /* Bytes of all files. */
+constexpr size_t BUG_REPORT_LIST_MAX = 64 << 20; /* Bytes of one list of objects. */
+constexpr size_t BUG_REPORT_LOG_MAX = 1 << 20; /* Bytes that are kept from the end of one log. */
+constexpr int BUG_REPORT_PODS_MAX = 50; /* Number of Pods whose logs are collected. */
 
 struct bug_report_conf {
         const struct kube_conf *kube;

@@ -8,7 +8,8 @@
 #include "cli/bug_report/tar.h"
 #include "common/diagnose/namespace.h"
 
-#define TIME_MAX_S 253402300799 /* The end of the year 9999. Differences of times must not overflow. */
+/* The end of the year 9999. Differences of times must not overflow. */
+constexpr int64_t TIME_MAX_S = 253402300799;
 
 /* Returns the path below BUG_REPORT_DIR, or "" for a file outside it. */
 static const char *path_in_report(const char *path)

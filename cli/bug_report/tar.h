@@ -5,10 +5,10 @@
 #include "common/base/buf.h"
 #include "common/base/err.h"
 
-#define TAR_BLOCK       512
-#define TAR_NAME_MAX    100 /* Longest file name, without the directory. */
-#define TAR_DIR_MAX     155
-#define TAR_ENTRIES_MAX 20000 /* The reader rejects an archive with more entries. */
+constexpr int TAR_BLOCK = 512;
+constexpr int TAR_NAME_MAX = 100; /* Longest file name, without the directory. */
+constexpr int TAR_DIR_MAX = 155;
+constexpr int TAR_ENTRIES_MAX = 20000; /* The reader rejects an archive with more entries. */
 
 /* Appends the file @dir/@name with mode 0600. Both parts must be within their limits, and @len below 8 GiB. */
 void tar_add(

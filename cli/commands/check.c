@@ -12,7 +12,7 @@
 #include "cli/commands/workloads.h"
 #include "common/diagnose/layer2/l2adv.h"
 
-#define CONFLICTS_MAX 5 /* Maximum number of IP conflicts that are listed. */
+constexpr int CONFLICTS_MAX = 5; /* Maximum number of IP conflicts that are listed. */
 
 /* ---- Other sources of ARP replies and IPs ---- */
 

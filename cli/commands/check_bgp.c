@@ -3,7 +3,7 @@
 
 #include "cli/commands/internal.h"
 
-#define ROWS_MAX 10 /* For each topic and level. */
+constexpr int ROWS_MAX = 10; /* For each topic and level. */
 
 static void add_rows_of_level(struct check_report *c, const char *topic,
         const struct diagnose_bgp_problems *problems, enum diagnose_level level)

@@ -7,7 +7,8 @@
 #include "common/api/comparable.h"
 #include "common/election/fitness.h"
 
-#define NAMES_MAX 3 /* Longer lists are abbreviated, so that the advice after them fits in the row. */
+/* Longer lists are abbreviated, so that the advice after them fits in the row. */
+constexpr int NAMES_MAX = 3;
 
 struct check_name_list {
         const char *text;

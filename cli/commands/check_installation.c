@@ -8,7 +8,7 @@
 #include "cli/commands/internal.h"
 #include "common/base/flags.h"
 
-#define MISSING_IMAGES_MAX 5 /* Maximum number of Pods without their image that are listed. */
+constexpr int MISSING_IMAGES_MAX = 5; /* Maximum number of Pods without their image that are listed. */
 
 bool check_marks_dead_pods(const struct check_report *c)
 {

@@ -16,12 +16,12 @@ struct check_rbac_rule {
         const char *impact;
 };
 
-#define CHECK_RBAC_N_RULES 48
+constexpr int CHECK_RBAC_N_RULES = 48;
 /* Number of rules that always apply. The rules after them apply only with --mark-dead-pods. */
-#define CHECK_RBAC_N_DEFAULT_RULES 46
+constexpr int CHECK_RBAC_N_DEFAULT_RULES = 46;
 /* One more entry follows the rules: a permission that only MetalLB's speakers need. */
-#define CHECK_RBAC_METALLB_PROBE CHECK_RBAC_N_RULES
-#define CHECK_RBAC_N_PROBES      (CHECK_RBAC_N_RULES + 1)
+constexpr int CHECK_RBAC_METALLB_PROBE = CHECK_RBAC_N_RULES;
+constexpr int CHECK_RBAC_N_PROBES = CHECK_RBAC_N_RULES + 1;
 extern const struct check_rbac_rule check_rbac_rules[CHECK_RBAC_N_PROBES];
 
 /* Returns true if the permission is not needed with --bgp=false. */

@@ -5,7 +5,7 @@
 
 #include "cli/commands/internal.h"
 
-#define ROW_TEXT_MAX 1024
+constexpr int ROW_TEXT_MAX = 1024;
 
 static const struct {
         const char *label, *json_name;

@@ -22,7 +22,7 @@ enum cli_exit_code { /* Process exit codes. */
 
 /* Limit on the listed pairs of speakers in which one cannot reach the other. There may be thousands of such
  * pairs. */
-#define CLI_UNREACHABLE_PAIRS_MAX 5
+constexpr int CLI_UNREACHABLE_PAIRS_MAX = 5;
 
 /* `why`, `who`, `pools`, `speakers`, `bgp` and `check` write in the format out->format.
  *
@@ -64,7 +64,7 @@ bool cli_check_reports_workload(const struct snapshot *s, const struct object *o
 /* Prints one line for each kind of data that the command needed but did not have, such as "(not allowed to
  * read pods: ...)". @kinds is the bitmask (1u << enum snapshot_kind) of the kinds that the command uses. */
 void cli_print_missing_data(struct cli_output *out, const struct snapshot *s, unsigned kinds);
-#define CLI_N_MISSING_DATA_NOTES (SNAP_KINDS + 2)
+constexpr int CLI_N_MISSING_DATA_NOTES = SNAP_KINDS + 2;
 /* Returns the text of line @i among those that cli_print_missing_data() can print, or nullptr if that line
  * does not apply. @i must be less than CLI_N_MISSING_DATA_NOTES. */
 const char *cli_missing_data_note(struct arena *a, const struct snapshot *s, unsigned kinds, size_t i);

@@ -92,13 +92,13 @@ enum cli_color cli_level_color(enum diagnose_level l);
  * nothing if the IP is in no pool, or if only BGP announces it. */
 void cli_print_candidates(struct cli_output *out, struct model *m, const struct diagnose_address_result *a);
 
-#define CLI_CANDIDATES_MAX 3 /* Number of nodes shown from the failover order of an IP. */
+constexpr int CLI_CANDIDATES_MAX = 3; /* Number of nodes shown from the failover order of an IP. */
 
 /* Adds the members that describe a diagnosed Service to the object that is open in @d. */
 void cli_encode_service(struct encode_doc *d, struct model *m, const struct diagnose_result *result);
 
 /* Warnings about a valid pool that probably does not mean what the user intended. */
-#define CLI_POOL_WARNINGS_MAX 5
+constexpr int CLI_POOL_WARNINGS_MAX = 5;
 struct cli_pool_warnings {
         const char *v[CLI_POOL_WARNINGS_MAX]; /* The first warnings, allocated in the model's arena. */
         size_t n, total;
@@ -111,7 +111,7 @@ void cli_warn_annotation(struct cli_pool_warnings *w, struct model *m, const str
 /* Adds the pool's namespaces that do not exist, and its namespaceSelectors if they match none, as its condition does. */
 void cli_warn_namespaces(struct cli_pool_warnings *w, struct model *m, const struct pool *p);
 
-#define CLI_MOVES_MAX 8
+constexpr int CLI_MOVES_MAX = 8;
 
 struct cli_move {
         const struct nodereport_move *move;

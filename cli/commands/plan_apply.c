@@ -18,8 +18,8 @@
 #include "common/election/spread_group.h"
 #include "common/ipam/overlap.h"
 
-#define NOTE_MAX           1280
-#define POOL_ADDRESSES_MAX 100000 /* The limit of the CRD. */
+constexpr int NOTE_MAX = 1280;
+constexpr int POOL_ADDRESSES_MAX = 100000; /* The limit of the CRD. */
 
 static const enum snapshot_kind applied_kinds[] = { SNAP_POOL, SNAP_L2ADV, SNAP_COMMUNITY, SNAP_BFDPROFILE,
         SNAP_BGPADV, SNAP_BGPPEER };

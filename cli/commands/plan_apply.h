@@ -10,8 +10,8 @@
 #include "common/diagnose/snapshot.h"
 
 /* Limits for the files. Matching advertisements to pools takes time and memory for every pair of them. */
-#define PLAN_APPLY_POOLS_MAX  10000
-#define PLAN_APPLY_L2ADVS_MAX 1000 /* Also for each BGP kind. */
+constexpr int PLAN_APPLY_POOLS_MAX = 10000;
+constexpr int PLAN_APPLY_L2ADVS_MAX = 1000; /* Also for each BGP kind. */
 
 struct plan_apply_note {
         const char *text;

@@ -11,9 +11,9 @@
 #include "common/diagnose/cool_down.h"
 #include "common/diagnose/layer2/l2adv.h"
 
-#define SERVICES_MAX 25 /* Maximum number of Services shown without -o wide. */
-#define PROBLEMS_MAX 25
-#define SESSIONS_MAX 25
+constexpr int SERVICES_MAX = 25; /* Maximum number of Services shown without -o wide. */
+constexpr int PROBLEMS_MAX = 25;
+constexpr int SESSIONS_MAX = 25;
 
 struct cli_status_problem {
         enum diagnose_level level;

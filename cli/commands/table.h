@@ -42,7 +42,7 @@ char *cli_sanitize(char *text);
 void cli_print(struct cli_output *out, enum cli_color color, const char *fmt, ...) PRINTF_LIKE(3, 4);
 void cli_print_line(struct cli_output *out, enum cli_color color, const char *fmt, ...) PRINTF_LIKE(3, 4);
 
-#define CLI_TABLE_COLUMNS_MAX 11
+constexpr int CLI_TABLE_COLUMNS_MAX = 11;
 
 struct cli_table {
         struct cli_output *out;
@@ -62,5 +62,5 @@ void cli_table_add_header(struct cli_table *table, const char *const *names, siz
 void cli_table_print(struct cli_table *table, unsigned indent);
 
 /* Buffer size for cli_format_age(), which formats an age as kubectl does: "5s", "3m10s", "7h", "12d". */
-#define CLI_AGE_MAX 16
+constexpr int CLI_AGE_MAX = 16;
 const char *cli_format_age(int64_t seconds, char out[static CLI_AGE_MAX]);

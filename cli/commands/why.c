@@ -14,7 +14,7 @@
 #include "common/diagnose/cool_down.h"
 #include "common/ipam/plan.h"
 
-#define EVENTS_MAX        8
+constexpr int EVENTS_MAX = 8;
 #define ASK_ADMINISTRATOR "Ask a cluster administrator to run this command"
 
 /* Prints the one-line diagnosis of the Service. If that line is a warning or an error, the other findings

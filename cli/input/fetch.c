@@ -34,14 +34,14 @@
 #include "common/kube/stream.h"
 
 /* Maximum number of Services on one shared IP whose field manager is fetched. */
-#define STATUS_MANAGERS_MAX 8
-#define OBJECT_MAX          (2u << 20) /* Maximum size of one object's JSON, in bytes. */
+constexpr int STATUS_MANAGERS_MAX = 8;
+constexpr unsigned OBJECT_MAX = 2 << 20; /* Maximum size of one object's JSON, in bytes. */
 /* The kinds whose requests depend on the other lists. */
-#define LATE_KINDS (1u << SNAP_POD | 1u << SNAP_BGPSTATUS | 1u << SNAP_BGP_EXTRAS)
+constexpr unsigned LATE_KINDS = 1u << SNAP_POD | 1u << SNAP_BGPSTATUS | 1u << SNAP_BGP_EXTRAS;
 /* There is a ServiceBGPStatus for each Service and node. If there may be more than this, listing them would take
  * longer than everything else, and the diagnosis relies on the configuration and the sessions alone. */
-#define BGP_STATUSES_MAX 20000
-#define RESETS_MAX       5 /* A list is repeated this many times if its connection is reset. */
+constexpr int BGP_STATUSES_MAX = 20000;
+constexpr int RESETS_MAX = 5; /* A list is repeated this many times if its connection is reset. */
 
 struct fetch_state;
 
@@ -60,7 +60,7 @@ struct fetch_access_review { /* One SubjectAccessReview, for one verb of one RBA
         unsigned verb;
 };
 
-#define VERBS_MAX 5 /* Maximum number of verbs in one of check_rbac_rules[]. */
+constexpr int VERBS_MAX = 5; /* Maximum number of verbs in one of check_rbac_rules[]. */
 
 struct fetch_state {
         const struct fetch_conf *conf;
@@ -377,7 +377,7 @@ static int request_access_review(struct fetch_state *f, struct fetch_access_revi
 /* ---- Admission probe ---- */
 
 /* Longer than the API server's default wait for a webhook, 10 s, and shorter than the default of --timeout. */
-#define DRY_RUN_TIMEOUT_MS 12000
+constexpr int DRY_RUN_TIMEOUT_MS = 12000;
 
 static void on_dry_run(void *ctx, const struct kube_response *res)
 {

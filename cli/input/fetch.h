@@ -6,7 +6,7 @@
 #include "common/kube/config/conf.h"
 
 /* Maximum size of a JSON file in bytes. The limit for YAML is one tenth of this. */
-#define FETCH_FILE_MAX ((size_t)512 << 20)
+constexpr size_t FETCH_FILE_MAX = 512 << 20;
 
 /* Adds the objects in a YAML or JSON file, a bug report, or in the files of a directory, to @s. The path "-" means stdin.
  * The caller must call snapshot_seal() on @s. If @to_apply is set, anything that the API server would reject

@@ -15,9 +15,9 @@
 #include "common/api/selector.h"
 #include "common/base/typo.h"
 
-#define GROUP          "metallb.io/"
-#define FIELD_PATH_MAX 160
-#define KEY_MAX        320 /* Above the longest valid key: a prefix of 253 bytes, a slash and 63 bytes. */
+#define GROUP "metallb.io/"
+constexpr int FIELD_PATH_MAX = 160;
+constexpr int KEY_MAX = 320; /* Above the longest valid key: a prefix of 253 bytes, a slash and 63 bytes. */
 #define LABEL_RULE "at most 63 letters, digits, \"-\", \"_\" and \".\", with a letter or digit at both ends"
 
 /* ---- Suggestions for typos ---- */

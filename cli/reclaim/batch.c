@@ -2,7 +2,7 @@
 /* Implements batch.h. */
 #include "cli/reclaim/batch.h"
 
-#define LANES 16 /* The requests that are in flight at once. */
+constexpr int LANES = 16; /* The requests that are in flight at once. */
 
 struct batch_lane {
         struct batch_state *state;

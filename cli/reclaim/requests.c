@@ -10,8 +10,8 @@
 #include "cli/reclaim/batch.h"
 #include "common/base/json.h"
 
-#define POLL_FIRST_MS 10
-#define POLL_MAX_MS   1000
+constexpr int POLL_FIRST_MS = 10;
+constexpr int POLL_MAX_MS = 1000;
 /* The controller replaces an occupied IP within CONFLICT_NEW_MS. The rest allows for its write. */
 constexpr unsigned PROBE_WAIT_S = 6;
 

@@ -33,7 +33,7 @@
 /* Lists taints, separated by commas or white space. A node with one of them leaves the IPs of the L2Advertisement
  * or BGPAdvertisement to the other nodes. */
 #define ADV_TAINTS_ANNOTATION "avoid-taints"
-#define ADV_TAINTS_MAX        32
+constexpr int ADV_TAINTS_MAX = 32;
 /* Each makes a BGPPeer take one setting from the node, and overrides the spec; see struct bgppeer_source. */
 #define BGPPEER_ADDRESS_ANNOTATION  "peer-address-from"
 #define BGPPEER_MY_ASN_ANNOTATION   "my-asn-from"
@@ -47,7 +47,7 @@ enum annotation_kind {
         ANNOTATION_OF_BGPPEER,
 };
 
-#define ANNOTATION_TYPO_MAX 160
+constexpr int ANNOTATION_TYPO_MAX = 160;
 
 /* If @name is a misspelling of an annotation of @kind, returns the correct name, and otherwise nullptr. Case,
  * separators and up to TYPO_DISTANCE_MAX other characters may be wrong. */

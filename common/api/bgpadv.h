@@ -4,7 +4,7 @@
  * common/bgp/config.h. Pure: no I/O, clock or logging. */
 #include "common/api/object.h"
 
-#define BGPADV_PREPENDS_MAX 10 /* The limit of the CRD. */
+constexpr int BGPADV_PREPENDS_MAX = 10; /* The limit of the CRD. */
 
 struct bgpadv {
         struct object meta;

@@ -11,9 +11,9 @@
 #include "common/base/base64.h"
 #include "common/base/duration.h"
 
-#define DEFAULT_PORT 179
-#define PORT_MAX     16384 /* The limit of MetalLB's CRD. */
-#define SECRET_TYPE  "kubernetes.io/basic-auth"
+constexpr int DEFAULT_PORT = 179;
+constexpr int PORT_MAX = 16384; /* The limit of MetalLB's CRD. */
+#define SECRET_TYPE "kubernetes.io/basic-auth"
 
 struct bgppeer_word bgppeer_word_of(const char *text)
 {
@@ -364,8 +364,8 @@ int bgppeer_secret_decode(struct object **ret, const cJSON *json)
 
 /* ---- the BFDProfile ---- */
 
-#define INTERVAL_MIN_MS 10
-#define INTERVAL_MAX_MS 60000
+constexpr int INTERVAL_MIN_MS = 10;
+constexpr int INTERVAL_MAX_MS = 60000;
 
 static void fill_profile(struct object *o, const cJSON *json)
 {

@@ -5,8 +5,8 @@
  * user. Pure: no I/O, clock or logging. */
 #include "common/api/object.h"
 
-#define BGPPEER_PASSWORD_MAX \
-        80 /* The longest TCP MD5 key that Linux accepts, in bytes; see bgppeer_word_of(). */
+/* The longest TCP MD5 key that Linux accepts, in bytes; see bgppeer_word_of(). */
+constexpr int BGPPEER_PASSWORD_MAX = 80;
 
 struct bgppeer_word {
         const char *p;

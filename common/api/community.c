@@ -7,7 +7,7 @@
 #include <string.h>
 
 #define LARGE_PREFIX "large:"
-#define DIGITS_MAX   10
+constexpr int DIGITS_MAX = 10;
 
 /* Parses exactly @n decimal numbers that are separated by colons. */
 static bool parse_numbers(uint32_t *ret, size_t n, uint32_t max, const char *text)

@@ -21,12 +21,12 @@
         FIELD("name"), FIELD("namespace"), FIELD("uid"), FIELD("resourceVersion"), FIELD("generation"), \
                 FIELD("creationTimestamp"), FIELD("deletionTimestamp")
 
-#define ENDPOINTS_MAX 1000 /* The API server's limit for an EndpointSlice. */
+constexpr int ENDPOINTS_MAX = 1000; /* The API server's limit for an EndpointSlice. */
 /* The API server allows 256 KiB of annotations, and JSON takes up to six bytes for one. */
-#define ANNOTATION_MAX         (6 << 18)
+constexpr int ANNOTATION_MAX = 6 << 18;
 #define WHOLE_ANNOTATION(name) { .key = (name), .max_text = ANNOTATION_MAX }
-#define MANAGERS_MAX           64
-#define MESSAGE_MAX            32768 /* The API server's limit for a condition's message. */
+constexpr int MANAGERS_MAX = 64;
+constexpr int MESSAGE_MAX = 32768; /* The API server's limit for a condition's message. */
 
 static const struct json_mask all_members[] = { FIELD("*"), FIELD(nullptr) };
 

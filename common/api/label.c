@@ -8,8 +8,8 @@
 
 #include "common/base/alloc.h"
 
-#define PREFIX_BYTES 40
-#define HASH_BYTES   11
+constexpr int PREFIX_BYTES = 40;
+constexpr int HASH_BYTES = 11;
 
 const char *label_value(char out[static LABEL_VALUE_MAX], const char *name)
 {

@@ -4,7 +4,7 @@
  * Pure: no I/O, clock or logging. */
 #include "common/base/base.h"
 
-#define LABEL_VALUE_MAX 64 /* Buffer size, including the terminating NUL. */
+constexpr int LABEL_VALUE_MAX = 64; /* Buffer size, including the terminating NUL. */
 
 /* Copies @name to @out if the name has at most 63 bytes. Otherwise writes the first 40 bytes of the name, "-"
  * and 22 hex digits of the name's SHA-256 hash; the hash keeps long names distinct. Returns @out. */

@@ -6,7 +6,8 @@
 
 #include "common/base/alloc.h"
 
-#define VALUE_MAX 48 /* Room for any IP address. A longer annotation is kept only for an error message. */
+/* Room for any IP address. A longer annotation is kept only for an error message. */
+constexpr int VALUE_MAX = 48;
 
 static bool is_true(const cJSON *condition)
 {

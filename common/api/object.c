@@ -8,7 +8,7 @@
 
 /* First block of the arena in which object_build() measures an object's size. Most objects need no second
  * block. */
-#define MEASURE_ARENA_SIZE 4096
+constexpr int MEASURE_ARENA_SIZE = 4096;
 
 const char *const object_annotation_prefixes[] = { "metallb.io/", "metallb.universe.tf/", nullptr };
 

@@ -13,7 +13,8 @@
 #include "common/base/ip.h"
 #include "common/base/json.h"
 
-#define OBJECT_LABELS_MAX 10000 /* An object with more labels may have lost some to its field mask. */
+/* An object with more labels may have lost some to its field mask. */
+constexpr int OBJECT_LABELS_MAX = 10000;
 
 struct object { /* Object metadata. This struct is the first member of every decoded kind. */
         struct arena *arena; /* Owns this object and everything that the object points to. */

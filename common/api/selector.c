@@ -14,8 +14,8 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 
-#define NAME_MAX_LEN      63 /* Maximum length of a label name or label value. */
-#define SUBDOMAIN_MAX_LEN 253 /* Maximum length of the prefix of a label key. */
+constexpr int NAME_MAX_LEN = 63; /* Maximum length of a label name or label value. */
+constexpr int SUBDOMAIN_MAX_LEN = 253; /* Maximum length of the prefix of a label key. */
 
 enum selector_op { OP_IN, OP_NOT_IN, OP_EXISTS, OP_DOES_NOT_EXIST };
 

@@ -9,11 +9,11 @@
 
 #include "common/base/alloc.h"
 
-#define ALIGN     alignof(max_align_t)
-#define BLOCK_MIN 512
+constexpr size_t ALIGN = alignof(max_align_t);
+constexpr int BLOCK_MIN = 512;
 /* New blocks grow up to this size. A larger allocation gets a block of its own size. */
-#define BLOCK_MAX 65536
-#define TOTAL_MAX ((size_t)1 << 30) /* Size limit of one arena, in bytes. */
+constexpr int BLOCK_MAX = 65536;
+constexpr size_t TOTAL_MAX = 1 << 30; /* Size limit of one arena, in bytes. */
 
 /* A block after the first. All allocations of an arena are numbered as one contiguous byte range, regardless
  * of their block. An "offset" in this file is a position in that range. */

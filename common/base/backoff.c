@@ -2,7 +2,7 @@
 /* Implements exponential backoff with equal jitter and support for Retry-After. */
 #include "common/base/backoff.h"
 
-#define RETRY_AFTER_MAX_S 300 /* Limits how long a server can delay a retry. */
+constexpr int RETRY_AFTER_MAX_S = 300; /* Limits how long a server can delay a retry. */
 
 uint64_t backoff_next(struct backoff *b, struct rng *rng)
 {

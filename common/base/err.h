@@ -23,7 +23,7 @@ enum {
         ERR_UNAUTHENTICATED = -2009, /* HTTP 401: the server could not authenticate the client. */
 };
 
-#define ERR_TEXT_MAX 256
+constexpr int ERR_TEXT_MAX = 256;
 
 struct buf;
 

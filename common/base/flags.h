@@ -50,7 +50,7 @@ struct flag_def {
 #define FLAG_IGNORED(name, is_bool) \
         { (name), (is_bool) ? FLAG_TYPE_BOOL : FLAG_TYPE_STRING, true, 0, nullptr, nullptr, 0, 0, nullptr }
 
-#define FLAGS_MAX 64 /* Maximum number of flags in one table. */
+constexpr int FLAGS_MAX = 64; /* Maximum number of flags in one table. */
 
 struct flag_set {
         const struct flag_def *defs;

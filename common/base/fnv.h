@@ -4,7 +4,7 @@
  * (status_hash_uid()), so the results must stay the same in every release. Pure: no I/O, clock or logging. */
 #include "common/base/base.h"
 
-#define FNV_BASIS ((uint64_t)14695981039346656037u) /* Initial hash value. */
+constexpr uint64_t FNV_BASIS = 14695981039346656037u; /* Initial hash value. */
 
 static inline uint64_t fnv_byte(uint64_t h, uint8_t byte)
 {

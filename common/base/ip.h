@@ -29,7 +29,7 @@ struct u128 {
         uint64_t hi, lo;
 };
 
-#define IP_TEXT_MAX 46 /* Size of the longest formatted address, including the NUL. */
+constexpr int IP_TEXT_MAX = 46; /* Size of the longest formatted address, including the NUL. */
 
 /* Parses an IP address literal. Whitespace, zone identifiers and leading zeros in IPv4 octets are rejected
  * (RFC 4291 section 2.2, RFC 6943 section 3.1.1). Returns 0 or ERR_MALFORMED. */

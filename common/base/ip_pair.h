@@ -4,7 +4,7 @@
  * or logging. */
 #include "common/base/ip.h"
 
-#define IP_PAIR_TEXT_MAX (2 * IP_TEXT_MAX)
+constexpr int IP_PAIR_TEXT_MAX = 2 * IP_TEXT_MAX;
 
 struct ip_pair { /* A zeroed struct is the empty set. */
         struct ip v[2]; /* IPv4 and IPv6. The family of an absent IP is IP_NONE. */

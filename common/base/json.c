@@ -18,7 +18,7 @@
 #include "common/base/err.h"
 
 /* 2^53 - 1. Adjacent integers above this limit map to the same double. */
-#define INT_MAX_EXACT 9007199254740991.0
+constexpr double INT_MAX_EXACT = 9007199254740991.0;
 
 struct json_scanner {
         unsigned depth;

@@ -11,7 +11,7 @@
 #include "common/base/base.h"
 #include "common/base/err.h"
 
-#define JSON_DEPTH_MAX 64 /* Deepest nesting that json_parse() accepts. */
+constexpr int JSON_DEPTH_MAX = 64; /* Deepest nesting that json_parse() accepts. */
 
 /* Parses exactly @len bytes, which need not be NUL-terminated. Free the tree with cJSON_Delete(). Returns 0,
  * ERR_MALFORMED or ERR_TOO_BIG (nested too deeply).

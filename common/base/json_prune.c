@@ -5,10 +5,10 @@
 
 #include <string.h>
 
-#define DEFAULT_MEMBERS 32
-#define DEFAULT_ITEMS   4
-#define DEFAULT_TEXT    256
-#define LITERAL_MAX     32 /* A longer number is cut. */
+constexpr int DEFAULT_MEMBERS = 32;
+constexpr int DEFAULT_ITEMS = 4;
+constexpr int DEFAULT_TEXT = 256;
+constexpr int LITERAL_MAX = 32; /* A longer number is cut. */
 
 static unsigned or_default(unsigned limit, unsigned fallback)
 {

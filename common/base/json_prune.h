@@ -4,9 +4,9 @@
  * memory. It does not validate the input; the copy of a valid document is valid. Pure: no I/O, clock or logging. */
 #include "common/base/buf.h"
 
-#define JSON_PRUNE_DEPTH_MAX 16
-#define JSON_PRUNE_KEY_MAX \
-        320 /* A member with a longer name is dropped. A label's key has up to 317 bytes. */
+constexpr int JSON_PRUNE_DEPTH_MAX = 16;
+/* A member with a longer name is dropped. A label's key has up to 317 bytes. */
+constexpr int JSON_PRUNE_KEY_MAX = 320;
 
 struct json_mask { /* What to keep of one value. */
         const char *key; /* The member's name. A final "*" matches any rest. nullptr ends a list of masks. */

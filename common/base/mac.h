@@ -5,7 +5,7 @@
 
 #include "common/base/base.h"
 
-#define MAC_TEXT_MAX 18
+constexpr int MAC_TEXT_MAX = 18;
 
 static inline const char *mac_format(const uint8_t m[static 6], char out[static MAC_TEXT_MAX])
 {

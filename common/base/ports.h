@@ -2,4 +2,4 @@
 #pragma once
 /* ports - the default ports that several programs need to know. */
 
-#define MEMBERLIST_PORT 7946
+constexpr int MEMBERLIST_PORT = 7946;

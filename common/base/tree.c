@@ -4,7 +4,7 @@
  * clock or logging. */
 #include "common/base/tree.h"
 
-#define BALANCE_BITS ((uintptr_t)3)
+constexpr uintptr_t BALANCE_BITS = 3;
 
 static struct tree_node *parent_of(const struct tree_node *n)
 {

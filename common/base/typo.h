@@ -3,8 +3,8 @@
 /* typo - measures how far a word is from the one that was probably meant. Pure: no I/O, clock or logging. */
 #include "common/base/base.h"
 
-#define TYPO_LEN_MAX      40 /* Longest name for which a correction is suggested. */
-#define TYPO_DISTANCE_MAX 2 /* Largest distance at which a correction is suggested. */
+constexpr int TYPO_LEN_MAX = 40; /* Longest name for which a correction is suggested. */
+constexpr int TYPO_DISTANCE_MAX = 2; /* Largest distance at which a correction is suggested. */
 
 /* Returns the Levenshtein distance: the number of characters to insert, delete or replace. Returns SIZE_MAX if
  * a word is longer than TYPO_LEN_MAX. */

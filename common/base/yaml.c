@@ -13,9 +13,9 @@
 #include "common/base/alloc.h"
 #include "common/base/radix.h"
 
-#define ANCHORS_MAX 256
-#define NODE_COST   (sizeof(cJSON) + 16) /* Bytes per node, including malloc overhead. */
-#define CORE_TAG    "tag:yaml.org,2002:"
+constexpr int ANCHORS_MAX = 256;
+constexpr size_t NODE_COST = sizeof(cJSON) + 16; /* Bytes per node, including malloc overhead. */
+#define CORE_TAG "tag:yaml.org,2002:"
 
 struct yaml_anchor {
         char *name;

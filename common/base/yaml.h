@@ -12,11 +12,11 @@
  * keys, duplicate keys, NUL characters, .inf and .nan. */
 #include "common/base/json.h"
 
-#define YAML_BYTES_MAX (1 << 20) /* Maximum input size in bytes. */
+constexpr int YAML_BYTES_MAX = 1 << 20; /* Maximum input size in bytes. */
 /* Maximum size of the tree in bytes, with aliases expanded. JSON_DEPTH_MAX limits the nesting. */
-#define YAML_TREE_MAX (16 << 20)
+constexpr int YAML_TREE_MAX = 16 << 20;
 /* Aliases may add this many bytes to the tree, plus sixteen for each byte of input. */
-#define YAML_ALIAS_MAX (8 << 20)
+constexpr int YAML_ALIAS_MAX = 8 << 20;
 
 /* Parses input that holds a single document; empty input gives a JSON null. Free the tree with
  * cJSON_Delete(). Returns 0, or ERR_MALFORMED or ERR_TOO_BIG with a message that includes the line number. */

@@ -21,9 +21,9 @@
 #include "common/eligibility/inventory.h"
 #include "common/eligibility/pool_index.h"
 
-#define BGPCONF_COMMUNITIES_MAX 63 /* In one BGPAdvertisement, as in MetalLB. */
+constexpr int BGPCONF_COMMUNITIES_MAX = 63; /* In one BGPAdvertisement, as in MetalLB. */
 /* A deleted BGPPeer or BGPAdvertisement may be about to be created again, as tools that replace objects do it. */
-#define BGPCONF_DELETION_DELAY_MS 3000
+constexpr int BGPCONF_DELETION_DELAY_MS = 3000;
 
 /* Each kind depends only on those before it. */
 enum bgpconf_kind { BGPCONF_COMMUNITIES, BGPCONF_PROFILES, BGPCONF_ADVS, BGPCONF_PEERS, BGPCONF_N_KINDS };

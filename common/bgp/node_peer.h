@@ -4,7 +4,7 @@
  * I/O, clock or logging. */
 #include "common/bgp/config.h"
 
-#define BGPCONF_INTERFACE_SIZE 16 /* IFNAMSIZ */
+constexpr int BGPCONF_INTERFACE_SIZE = 16; /* IFNAMSIZ */
 
 struct bgpconf_gateway {
         struct ip ip; /* IP_NONE if the node has no default route of the family. */

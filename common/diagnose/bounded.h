@@ -16,8 +16,8 @@
 #include "common/base/arena.h"
 #include "common/base/err.h"
 
-#define BOUNDED_ARENA_MAX ((size_t)768 << 20)
-#define BOUNDED_TEXT_MAX  ((size_t)16 << 20) /* A longer text is truncated. */
+constexpr size_t BOUNDED_ARENA_MAX = 768 << 20;
+constexpr size_t BOUNDED_TEXT_MAX = 16 << 20; /* A longer text is truncated. */
 
 bool bounded_is_full(const struct arena *a);
 /* Returns ERR_TOO_BIG if the arena is full, otherwise 0. */

@@ -3,7 +3,7 @@
 /* describe - parts of messages that several diagnoses and commands share. Pure: no I/O, clock or logging. */
 #include "common/diagnose/model.h"
 
-#define DIAGNOSE_NAMES_MAX 6 /* Maximum number of entries shown in one list. */
+constexpr int DIAGNOSE_NAMES_MAX = 6; /* Maximum number of entries shown in one list. */
 
 /* The format takes the install namespace. */
 #define DIAGNOSE_CHECK_PODS "See `kubectl get pods -n %s -o wide`"

@@ -8,8 +8,8 @@
 
 #include "common/base/array.h"
 
-#define NAMED_MAX        3 /* Maximum number of subnets that a message names. */
-#define SUBNETS_TEXT_MAX (NAMED_MAX * (IP_TEXT_MAX + 6) + 32)
+constexpr int NAMED_MAX = 3; /* Maximum number of subnets that a message names. */
+constexpr int SUBNETS_TEXT_MAX = NAMED_MAX * (IP_TEXT_MAX + 6) + 32;
 
 /* ---- the nodes' subnets ---- */
 

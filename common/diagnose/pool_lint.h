@@ -7,9 +7,9 @@
 #include "common/api/pool.h"
 #include "common/report/nodereport.h"
 
-#define POOL_LINT_TEXT_MAX 448
+constexpr int POOL_LINT_TEXT_MAX = 448;
 /* With more distinct subnets than this, the nodes' subnets count as unknown. */
-#define POOL_LINT_SUBNETS_MAX 16384
+constexpr int POOL_LINT_SUBNETS_MAX = 16384;
 
 struct pool_lint_subnet {
         struct ip_prefix prefix;

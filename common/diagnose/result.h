@@ -74,7 +74,7 @@ struct diagnose_address_result {
         bool uses_l2, uses_bgp;
 };
 
-#define DIAGNOSE_FINDINGS_MAX 16
+constexpr int DIAGNOSE_FINDINGS_MAX = 16;
 
 struct diagnose_result {
         const struct model_service *service;

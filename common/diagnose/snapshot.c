@@ -20,7 +20,7 @@
 #include "common/base/array.h"
 #include "common/diagnose/internal.h"
 
-#define NAME_LEN_MAX 253 /* Longest name of a Kubernetes object. */
+constexpr int NAME_LEN_MAX = 253; /* Longest name of a Kubernetes object. */
 
 static bool is_possible_name(const char *name)
 {

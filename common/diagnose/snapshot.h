@@ -98,7 +98,7 @@ struct snapshot {
 void snapshot_fini(struct snapshot *s);
 
 /* Maximum size of one object in a file, in bytes of JSON. The API server accepts at most 3 MiB. */
-#define SNAPSHOT_OBJECT_MAX ((size_t)4 << 20)
+constexpr size_t SNAPSHOT_OBJECT_MAX = 4 << 20;
 
 /* Adds @o to the list of @kind, and takes ownership of it. */
 void snapshot_add(struct snapshot *s, enum snapshot_kind kind, struct object *o);

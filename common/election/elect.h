@@ -75,7 +75,7 @@ struct elect_claim { /* One Service that has the IP in its status. */
         size_t n_l2advs;
 };
 
-#define ELECT_CANDIDATES_MAX 12
+constexpr int ELECT_CANDIDATES_MAX = 12;
 
 struct elect_order {
         size_t nodes[ELECT_CANDIDATES_MAX]; /* Indexes of nodes, best first. */

@@ -19,7 +19,7 @@ struct spread_load { /* The older members on one node. */
         bool listed; /* The node is in this member's order. */
 };
 
-#define N_COSTS 5
+constexpr int N_COSTS = 5;
 
 static bool is_open(const struct elect_node_result *r, const struct spread_load *load)
 {

@@ -8,8 +8,8 @@
 #include "common/api/annotation.h"
 #include "common/base/alloc.h"
 
-#define GROUP_NAME_MAX 63
-#define IGNORED        "the annotation metallb.io/" SPREAD_ANNOTATION " is ignored, because "
+constexpr int GROUP_NAME_MAX = 63;
+#define IGNORED "the annotation metallb.io/" SPREAD_ANNOTATION " is ignored, because "
 
 struct spread_entry {
         struct tree_node by_key, by_group;

@@ -10,7 +10,7 @@
 #include "common/api/service.h"
 #include "common/base/tree.h"
 
-#define SPREAD_MEMBERS_MAX 16
+constexpr int SPREAD_MEMBERS_MAX = 16;
 
 struct spread_groups { /* Zero-initialize before use. */
         struct tree by_key; /* All annotated Services that have an IP. */

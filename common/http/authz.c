@@ -21,13 +21,13 @@
 
 /* Timeout of each review. Two reviews fit into the 10 s limit of an HTTP request and of a Prometheus
  * scrape. */
-#define REVIEW_TIMEOUT_MS 4000
-#define TOKEN_TTL_MS      60000
-#define ALLOW_TTL_MS      300000
-#define DENY_TTL_MS       30000
-#define CACHE_MAX         64
-#define PENDING_MAX       16
-#define WARN_INTERVAL_MS  60000
+constexpr int REVIEW_TIMEOUT_MS = 4000;
+constexpr int TOKEN_TTL_MS = 60000;
+constexpr int ALLOW_TTL_MS = 300000;
+constexpr int DENY_TTL_MS = 30000;
+constexpr int CACHE_MAX = 64;
+constexpr int PENDING_MAX = 16;
+constexpr int WARN_INTERVAL_MS = 60000;
 
 struct authz_cache_entry {
         unsigned char key[32];

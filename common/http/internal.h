@@ -38,7 +38,7 @@ enum http_server_conn_state {
 };
 
 /* Bytes of the input buffer that remain for body data after the longest possible head. */
-#define HTTP_CONN_BODY_WINDOW 4096
+constexpr int HTTP_CONN_BODY_WINDOW = 4096;
 
 TAILQ_HEAD(http_server_conn_list, http_server_request);
 

@@ -7,7 +7,8 @@
 #include <strings.h>
 #include <time.h>
 
-#define CHUNK_LINE_MAX 256 /* Maximum bytes of a chunk-size line with extensions, or of one trailer line. */
+/* Maximum bytes of a chunk-size line with extensions, or of one trailer line. */
+constexpr int CHUNK_LINE_MAX = 256;
 
 size_t http_head_end(const char *bytes, size_t len, size_t from)
 {

@@ -10,7 +10,7 @@
 #include "common/base/err.h"
 
 /* Maximum size in bytes of the request line and header fields that a server should accept. */
-#define HTTP_HEAD_MAX 8192
+constexpr int HTTP_HEAD_MAX = 8192;
 
 enum http_body { HTTP_BODY_NONE, HTTP_BODY_LENGTH, HTTP_BODY_CHUNKED };
 

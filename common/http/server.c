@@ -20,10 +20,10 @@
  * files into a new TLS context if they have changed. If loading fails, the old context stays in use and the
  * next check retries. The timer is stopped while there are no connections and no certificate files. */
 
-#define BACKLOG                128
-#define ACCEPT_BATCH           16 /* Maximum connections accepted per loop iteration. */
-#define TICK_MS                1000
-#define CERT_CHECK_INTERVAL_MS 2000
+constexpr int BACKLOG = 128;
+constexpr int ACCEPT_BATCH = 16; /* Maximum connections accepted per loop iteration. */
+constexpr int TICK_MS = 1000;
+constexpr int CERT_CHECK_INTERVAL_MS = 2000;
 
 struct http_server_cert_check { /* One check of the certificate files, run on a worker thread. */
         uv_work_t work;

@@ -25,14 +25,14 @@
  * callback. A handler that closes the server inside on_request can therefore still read the request. The
  * close callback calls on_abort for a request that never got a reply. */
 
-#define STEPS_PER_RUN        16 /* Step budget per loop iteration. A step reads or writes at most 16 KiB. */
-#define WRITE_MAX            16384 /* The size of one TLS record. */
-#define IDLE_TIMEOUT_MS      120000 /* Limit between requests. Prometheus scrapes every 15 to 60 s. */
-#define LINGER_MS            2000
-#define SMALL_BODY           ((size_t)64 * 1024) /* Bodies up to this size are exempt from max_total_body. */
-#define MIN_BYTES_PER_SECOND 262144 /* Slowest rate at which a client may read a response. */
+constexpr int STEPS_PER_RUN = 16; /* Step budget per loop iteration. A step reads or writes at most 16 KiB. */
+constexpr int WRITE_MAX = 16384; /* The size of one TLS record. */
+constexpr int IDLE_TIMEOUT_MS = 120000; /* Limit between requests. Prometheus scrapes every 15 to 60 s. */
+constexpr int LINGER_MS = 2000;
+constexpr size_t SMALL_BODY = 64 * 1024; /* Bodies up to this size are exempt from max_total_body. */
+constexpr int MIN_BYTES_PER_SECOND = 262144; /* Slowest rate at which a client may read a response. */
 
-#define IN_SIZE (HTTP_HEAD_MAX + HTTP_CONN_BODY_WINDOW)
+constexpr int IN_SIZE = HTTP_HEAD_MAX + HTTP_CONN_BODY_WINDOW;
 
 /* ---- Socket I/O ---- */
 

@@ -20,11 +20,11 @@
  * authorization result never arrives for a request that no longer exists. */
 
 #define DEFAULT_CERT_DIR "/tmp/k8s-metrics-server/serving-certs" /* controller-runtime's default. */
-#define METRICS_BODY_MAX ((size_t)32 * 1024 * 1024)
-#define RESPONSES_MAX \
-        ((size_t)16 << 20) /* Beyond this, a scrape ends the older ones that are still unread. */
-#define MAX_CONNECTIONS         64 /* Generous, because there are only a few scrapers and probes. */
-#define CERT_CHECK_MS           30000 /* Interval between checks of the self-signed certificate. */
+constexpr size_t METRICS_BODY_MAX = 32 * 1024 * 1024;
+/* Beyond this, a scrape ends the older ones that are still unread. */
+constexpr size_t RESPONSES_MAX = 16 << 20;
+constexpr int MAX_CONNECTIONS = 64; /* Generous, because there are only a few scrapers and probes. */
+constexpr int CERT_CHECK_MS = 30000; /* Interval between checks of the self-signed certificate. */
 #define CONTENT_TYPE_TEXT       "text/plain; charset=utf-8"
 #define CONTENT_TYPE_PROMETHEUS "text/plain; version=0.0.4; charset=utf-8"
 

@@ -16,7 +16,7 @@
 #include "common/kube/kube.h"
 #include "common/runtime/metrics.h"
 
-#define TELEMETRY_ANY_PORT (-1) /* As a port number, picks any free port. For tests. */
+constexpr int TELEMETRY_ANY_PORT = -1; /* As a port number, picks any free port. For tests. */
 
 struct telemetry;
 

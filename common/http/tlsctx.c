@@ -17,7 +17,7 @@
 #include "common/base/alloc.h"
 #include "common/runtime/read_file.h"
 
-#define PEM_MAX ((size_t)256 * 1024) /* Size limit of a PEM file. Real chains have a few KiB. */
+constexpr size_t PEM_MAX = 256 * 1024; /* Size limit of a PEM file. Real chains have a few KiB. */
 
 struct tlsctx_config {
         unsigned refs;

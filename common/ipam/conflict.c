@@ -6,11 +6,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define SAME_MAC_MAX 3 /* A host that answers for this many addresses in a row probably answers for all. */
+/* A host that answers for this many addresses in a row probably answers for all. */
+constexpr int SAME_MAC_MAX = 3;
 /* The speakers probe both IPs of a Service within this time of each other. */
-#define SAME_PROBE_S 3
-#define NEW_WALL_S   6 /* CONFLICT_NEW_MS, by a clock that counts whole seconds. */
-#define TOO_LATE     ", too late"
+constexpr int SAME_PROBE_S = 3;
+constexpr int NEW_WALL_S = 6; /* CONFLICT_NEW_MS, by a clock that counts whole seconds. */
+#define TOO_LATE ", too late"
 
 static const char *const step_names[] = { "assigned", "skipped", "kept" };
 

@@ -24,10 +24,11 @@
 #include "common/ipam/ipam.h"
 
 /* A replacement is sent at most this long after the assignment, which leaves half a second for the write. */
-#define CONFLICT_NEW_MS      4500
-#define CONFLICT_SET_ASIDE_S 3600 /* A skipped address is not assigned automatically for this long. */
-#define CONFLICT_SKEW_S      10 /* Tolerated difference between the clocks of two nodes. */
-#define CONFLICT_TRIES       8 /* Maximum number of addresses of one family that a Service tries. */
+constexpr int CONFLICT_NEW_MS = 4500;
+/* A skipped address is not assigned automatically for this long. */
+constexpr int CONFLICT_SET_ASIDE_S = 3600;
+constexpr int CONFLICT_SKEW_S = 10; /* Tolerated difference between the clocks of two nodes. */
+constexpr int CONFLICT_TRIES = 8; /* Maximum number of addresses of one family that a Service tries. */
 
 /* A speaker found that a host outside the cluster uses an IP that no node has owned. */
 struct conflict_report {

@@ -88,7 +88,7 @@
 struct ipam;
 struct buf;
 
-#define IPAM_RESTORE_WAITS_MAX 10
+constexpr int IPAM_RESTORE_WAITS_MAX = 10;
 
 struct ipam_conf {
         uint64_t reuse_delay_ms; /* Time before a released address can be allocated again; 0: no delay. */
@@ -125,7 +125,8 @@ void ipam_set_subnets(struct ipam *m, const struct ip_prefix *subnets, size_t n)
 void ipam_set_several_nodes(struct ipam *m, bool has_several);
 bool ipam_has_several_nodes(const struct ipam *m);
 
-#define IPAM_COUNT_MAX ((int64_t)9007199254740991) /* 2^53 - 1, which every JSON parser represents exactly. */
+/* 2^53 - 1, which every JSON parser represents exactly. */
+constexpr int64_t IPAM_COUNT_MAX = 9007199254740991;
 
 /* Address counters of a pool, by family: [0] IPv4, [1] IPv6. Each is capped at IPAM_COUNT_MAX. */
 struct ipam_counts {
@@ -233,7 +234,7 @@ struct ipam_rejection {
         size_t n_pools;
 };
 
-#define IPAM_REJECTIONS_MAX 24
+constexpr int IPAM_REJECTIONS_MAX = 24;
 /* The rejections of one request, closest to success first: rejected addresses and pools without a free
  * address come first, and pools that are restricted to other namespaces or Services come last. */
 struct ipam_rejection_list {
@@ -242,7 +243,7 @@ struct ipam_rejection_list {
         size_t n_omitted; /* Rejections that did not fit into @v. */
 };
 
-#define IPAM_MESSAGE_MAX 1024
+constexpr int IPAM_MESSAGE_MAX = 1024;
 /* Formats the rejections as a one-line message for users, of at most IPAM_MESSAGE_MAX bytes including the
  * terminator. A longer list is truncated between two items and ends like "and 7 more". */
 const char *ipam_format_rejections(const struct ipam_rejection_list *list, char out[static IPAM_MESSAGE_MAX]);
@@ -332,7 +333,7 @@ bool ipam_replace(struct ipam *m, const struct request *q, const struct ip *ip, 
 
 /* Maximum number of Services in one swap. Each request searches that far, so the limit bounds the work that a tenant can
  * cause. A reclaim has none, because it takes the permission to write the status. */
-#define IPAM_SWAP_MAX 32
+constexpr int IPAM_SWAP_MAX = 32;
 
 /* If ipam_allocate() finds that Services request each other's addresses, it swaps the addresses in one step.
  * Call this function until nullptr directly afterwards to get the keys of these Services: the addresses in

@@ -7,7 +7,7 @@
 #include "common/base/alloc.h"
 #include "common/ipam/internal.h"
 
-#define USUAL_PREFIX_LEN 64 /* RFC 4291, section 2.5.1. */
+constexpr int USUAL_PREFIX_LEN = 64; /* RFC 4291, section 2.5.1. */
 
 struct ipam_ip_list {
         struct ip *v;

@@ -26,7 +26,7 @@
 #define PLAN_RECORD_REMOVED "; another client has removed " REQUEST_RECORD_ANNOTATION
 
 /* A reclaim waits this long for the holders of its addresses, whose own requests may arrive later. */
-#define PLAN_RECLAIM_WAIT_MS 300000
+constexpr int PLAN_RECLAIM_WAIT_MS = 300000;
 
 /* Returns a message about a misspelled annotation, allocated in @a, or nullptr. Example: "annotation
  * loadBalancerIP is ignored: did you mean metallb.io/loadBalancerIPs?". Such a typo would otherwise go
@@ -90,8 +90,8 @@ struct plan_log { /* The fields of one log entry. Unused fields are "". */
         const char *msg; /* One of a few constant strings. */
 };
 
-#define PLAN_EVENTS_MAX 12
-#define PLAN_LOGS_MAX   12
+constexpr int PLAN_EVENTS_MAX = 12;
+constexpr int PLAN_LOGS_MAX = 12;
 
 enum plan_state {
         PLAN_UNMANAGED, /* The Service is not of type LoadBalancer, or has a different loadBalancerClass. */

@@ -10,7 +10,7 @@
 
 /* Size of the buffer for one item of a message, which is the text of one rejection. The longest item fits,
  * because Kubernetes object names have at most 253 bytes. */
-#define ITEM_MAX 900
+constexpr int ITEM_MAX = 900;
 
 struct message_item {
         char text[ITEM_MAX];

@@ -9,7 +9,7 @@
 
 /* Limits the search for the address that the user may have meant to this many addresses with the same sharing
  * key, and as many with other keys. */
-#define SCAN_MAX 1000
+constexpr int SCAN_MAX = 1000;
 
 struct hint_search {
         const struct ipam *m;

@@ -8,7 +8,7 @@
 #include "common/base/buf.h"
 #include "common/ipam/conditions/condition_ips.h"
 
-#define QUOTED_MAX 64 /* Maximum bytes of user input that an error message quotes. */
+constexpr int QUOTED_MAX = 64; /* Maximum bytes of user input that an error message quotes. */
 
 uint32_t request_port(const char *protocol, uint16_t port)
 {

@@ -26,7 +26,7 @@ enum request_error {
 #define REQUEST_RECORD_ANNOTATION "metallb.io/" ASSIGNED_IPS_SUFFIX
 
 /* Ends the ports of a Service whose ports or backends were read only in part. It may conflict with any port. */
-#define REQUEST_PORT_UNREAD UINT32_MAX
+constexpr uint32_t REQUEST_PORT_UNREAD = UINT32_MAX;
 
 struct request {
         const char *key; /* "namespace/name" */

@@ -7,7 +7,7 @@
 
 #include "common/ipam/internal.h"
 
-#define SCAN_MAX 1000 /* Maximum number of reserved addresses examined for a hint. */
+constexpr int SCAN_MAX = 1000; /* Maximum number of reserved addresses examined for a hint. */
 
 static int reservation_key_cmp(const void *key, struct tree_node *node)
 {

@@ -19,7 +19,7 @@
 
 /* Maximum number of Services that are planned after one event (see ipam.event_seq) only because their
  * rejection message must name a different blocking Service. The others are updated after later events. */
-#define BLOCKER_UPDATES_MAX 16
+constexpr int BLOCKER_UPDATES_MAX = 16;
 
 static struct ipam_waiter *waiter_of(struct tree_node *n)
 {

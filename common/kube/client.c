@@ -30,20 +30,20 @@
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 
-#define SILENCE_MS 5000
+constexpr int SILENCE_MS = 5000;
 /* Extra time for the loop to read once more before the server is declared dead, because this process may have
  * been stalled instead of the server. */
-#define LIVENESS_GRACE_MS         100
-#define STREAM_HEADERS_TIMEOUT_MS 60000 /* Default timeout for the response headers of a stream. */
-#define DISPATCH_BATCH            256 /* Maximum number of on_done calls per loop iteration. */
+constexpr int LIVENESS_GRACE_MS = 100;
+constexpr int STREAM_HEADERS_TIMEOUT_MS = 60000; /* Default timeout for the response headers of a stream. */
+constexpr int DISPATCH_BATCH = 256; /* Maximum number of on_done calls per loop iteration. */
 /* This exact path bypasses the queues in which an overloaded API server holds all other requests. */
-#define PROBE_PATH        "/livez"
-#define READ_BATCH_MS     40
-#define IN_FLIGHT_DEFAULT 16
-#define QUEUE_MAX         20000
-#define REQUEST_MS        10000
-#define CONNECT_MS        5000
-#define RESPONSE_MAX      ((size_t)1 << 20)
+#define PROBE_PATH "/livez"
+constexpr int READ_BATCH_MS = 40;
+constexpr int IN_FLIGHT_DEFAULT = 16;
+constexpr int QUEUE_MAX = 20000;
+constexpr int REQUEST_MS = 10000;
+constexpr int CONNECT_MS = 5000;
+constexpr size_t RESPONSE_MAX = 1 << 20;
 
 struct kube {
         uv_loop_t *loop;

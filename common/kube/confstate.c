@@ -34,9 +34,9 @@
 #include "common/runtime/log.h"
 
 /* How long to wait for the watch to deliver this process's own write. */
-#define OBSERVE_WRITE_TIMEOUT_MS 10000
+constexpr int OBSERVE_WRITE_TIMEOUT_MS = 10000;
 /* Maximum size of the error text in bytes. A condition's message is limited to 32,768. */
-#define ERRORS_MAX   30000
+constexpr int ERRORS_MAX = 30000;
 #define ERROR_PREFIX "configuration error: "
 
 enum confstate_phase {

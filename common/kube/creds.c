@@ -14,7 +14,7 @@
 
 /* Minimum time between non-urgent checks of the files for changes. No checks run while the client sends no
  * requests. */
-#define CHECK_INTERVAL_MS 1000
+constexpr int CHECK_INTERVAL_MS = 1000;
 
 struct creds_source {
         char *path; /* nullptr if the credential does not come from a file. */

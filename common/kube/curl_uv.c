@@ -32,13 +32,13 @@
 /* TCP keepalive detects a vanished peer on an idle connection in about 14 s: one probe after 5 s of silence,
  * then two more probes 3 s apart. Unacknowledged data fails the connection after 10 s (TCP user timeout, RFC
  * 5482). On Linux, that timeout also limits the keepalives. */
-#define KEEPALIVE_IDLE_S     5
-#define KEEPALIVE_INTERVAL_S 3
-#define KEEPALIVE_COUNT      3
-#define USER_TIMEOUT_MS      10000
+constexpr int KEEPALIVE_IDLE_S = 5;
+constexpr int KEEPALIVE_INTERVAL_S = 3;
+constexpr int KEEPALIVE_COUNT = 3;
+constexpr int USER_TIMEOUT_MS = 10000;
 
 /* After this long without data, a burst is over and the next data is read immediately. */
-#define BATCH_RESET_MS 50
+constexpr int BATCH_RESET_MS = 50;
 
 struct curl_uv_socket {
         uv_poll_t poll; /* Must finish closing before the struct is freed. */

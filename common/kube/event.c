@@ -17,17 +17,17 @@
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 
-#define LOG_INTERVAL_MS 60000
+constexpr int LOG_INTERVAL_MS = 60000;
 /* Retry interval while the API server is unreachable. A response to any other request of this client ends the
  * wait early. */
-#define OUTAGE_RETRY_MS 5000
+constexpr int OUTAGE_RETRY_MS = 5000;
 /* While the rate limit applies, writes are sent in batches this far apart, because each wake-up costs CPU
  * time. */
-#define BATCH_MS     35
-#define DEFER_MAX_MS 30000
+constexpr int BATCH_MS = 35;
+constexpr int DEFER_MAX_MS = 30000;
 /* Maximum number of concurrent writes. The rest of the client's max_in_flight limit is left for more
  * important requests. */
-#define MAX_IN_FLIGHT 4
+constexpr int MAX_IN_FLIGHT = 4;
 
 struct events_write {
         struct events *ev;

@@ -22,18 +22,18 @@
 #include "common/base/json.h"
 #include "common/base/tree.h"
 
-#define FORGET_MS     (10 * 60 * 1000u)
-#define REPEAT_MS     (60 * 1000u)
-#define COALESCE_MS   1000 /* Repeats within this time after a write are merged into one write. */
-#define WINDOW_MS     (5 * 60 * 1000u)
-#define WINDOW_EVENTS 25
-#define BURST         100 /* Size of the token bucket, and also the sustained number of writes per second. */
-#define TOKEN_MS      (1000 / BURST)
-#define RETRY_BASE_MS 1000
-#define RETRY_CAP_MS  32000
+constexpr unsigned FORGET_MS = 10 * 60 * 1000;
+constexpr unsigned REPEAT_MS = 60 * 1000;
+constexpr int COALESCE_MS = 1000; /* Repeats within this time after a write are merged into one write. */
+constexpr unsigned WINDOW_MS = 5 * 60 * 1000;
+constexpr int WINDOW_EVENTS = 25;
+constexpr int BURST = 100; /* Size of the token bucket, and also the sustained number of writes per second. */
+constexpr int TOKEN_MS = 1000 / BURST;
+constexpr int RETRY_BASE_MS = 1000;
+constexpr int RETRY_CAP_MS = 32000;
 /* Upper limit on Retry-After, so that a server cannot suppress events for longer. */
-#define RETRY_AFTER_MAX_S 300
-#define NAME_MAX_BYTES    253 /* Maximum length of a Kubernetes object name (RFC 1123 subdomain). */
+constexpr int RETRY_AFTER_MAX_S = 300;
+constexpr int NAME_MAX_BYTES = 253; /* Maximum length of a Kubernetes object name (RFC 1123 subdomain). */
 
 enum event_entry_state : uint8_t { ENTRY_CACHED, ENTRY_NEW, ENTRY_DELAYED, ENTRY_IN_FLIGHT };
 

@@ -19,13 +19,14 @@
  *   counted. */
 #include "common/base/buf.h"
 
-#define EVENT_MAX_ENTRIES  65536 /* Limit on all entries. Each entry takes a few hundred bytes. */
-#define EVENT_MAX_CACHED   4096
-#define EVENT_MAX_OBJECTS  16384
-#define EVENT_REPEAT_BURST 4
+constexpr int EVENT_MAX_ENTRIES = 65536; /* Limit on all entries. Each entry takes a few hundred bytes. */
+constexpr int EVENT_MAX_CACHED = 4096;
+constexpr int EVENT_MAX_OBJECTS = 16384;
+constexpr int EVENT_REPEAT_BURST = 4;
 /* Longer messages are truncated to this many bytes, which is the limit for notes in events.k8s.io. */
-#define EVENT_MESSAGE_MAX 1024
-#define EVENT_TRIES_MAX   8 /* Maximum attempts for one write of an Event, spread over about two minutes. */
+constexpr int EVENT_MESSAGE_MAX = 1024;
+/* Maximum attempts for one write of an Event, spread over about two minutes. */
+constexpr int EVENT_TRIES_MAX = 8;
 
 enum event_type : uint8_t { EVENT_NORMAL, EVENT_WARNING };
 

@@ -53,24 +53,25 @@
 #include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 
-#define DEFAULT_PAGE_SIZE 500
-#define PAGES_MAX         20000 /* Stops a list that the server never ends. */
-#define OBJECT_MAX        ((size_t)2 << 20)
-#define CONTINUE_MAX      (16u * 1024)
-#define BACKOFF_BASE_MS   100
-#define BACKOFF_CAP_MS    4000
-#define WATCH_MIN_S       300 /* A watch is renewed after 5 to 10 minutes, as in client-go. */
-#define WATCH_JITTER_S    300
+constexpr int DEFAULT_PAGE_SIZE = 500;
+constexpr int PAGES_MAX = 20000; /* Stops a list that the server never ends. */
+constexpr size_t OBJECT_MAX = 2 << 20;
+constexpr unsigned CONTINUE_MAX = 16 * 1024;
+constexpr int BACKOFF_BASE_MS = 100;
+constexpr int BACKOFF_CAP_MS = 4000;
+constexpr int WATCH_MIN_S = 300; /* A watch is renewed after 5 to 10 minutes, as in client-go. */
+constexpr int WATCH_JITTER_S = 300;
 /* If the server has not ended a watch this long after timeoutSeconds, the informer ends the watch. */
-#define WATCH_GRACE_S    30
-#define STALL_TIMEOUT_MS 15000
-#define CHECK_TIMEOUT_S  10
+constexpr int WATCH_GRACE_S = 30;
+constexpr int STALL_TIMEOUT_MS = 15000;
+constexpr int CHECK_TIMEOUT_S = 10;
 /* API servers that send bookmarks do so once a minute (defaultBookmarkFrequency). */
-#define IDLE_TIMEOUT_MS  90000
-#define HEALTHY_WATCH_MS 1000 /* A watch that lasted this long counts as successful and resets the backoff. */
-#define RELIST_MS        (5 * 60 * 1000) /* Relist interval while watches keep failing. */
+constexpr int IDLE_TIMEOUT_MS = 90000;
+/* A watch that lasted this long counts as successful and resets the backoff. */
+constexpr int HEALTHY_WATCH_MS = 1000;
+constexpr int RELIST_MS = 5 * 60 * 1000; /* Relist interval while watches keep failing. */
 /* Number of reported bad objects that are remembered, to avoid duplicate reports. */
-#define BAD_OBJECTS_MAX 256
+constexpr int BAD_OBJECTS_MAX = 256;
 
 enum informer_phase { LISTING, CHECKING, WATCHING };
 

@@ -23,7 +23,7 @@ bool kube_status_is_2xx(int status);
 
 /* ---- transport.c ---- */
 
-#define KUBE_TRANSPORT_IDLE_MAX 16
+constexpr int KUBE_TRANSPORT_IDLE_MAX = 16;
 
 /* Connection settings and cached curl handles that all requests share. Built once per client. */
 struct kube_transport {

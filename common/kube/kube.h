@@ -63,7 +63,7 @@ void kube_set_read_batching(struct kube *k, bool enable);
  * if conf.is_service is set, a request whose connection is refused is resent to one of these addresses
  * (chosen round-robin). All later requests use the same address until that connection fails. The server
  * certificate is verified in the same way as for the Service. */
-#define KUBE_FALLBACK_MAX 8
+constexpr int KUBE_FALLBACK_MAX = 8;
 void kube_set_fallback_servers(struct kube *k, const struct ip *ips, size_t n, uint16_t port);
 const char *kube_server(const struct kube *k);
 /* Returns a suffix for error messages, such as " (via proxy http://proxy:3128 from HTTPS_PROXY)", or "" if no

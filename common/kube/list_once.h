@@ -4,7 +4,7 @@
  * cache. */
 #include "common/kube/informer.h"
 
-#define LIST_ONCE_MAX 4 /* Maximum number of collections per list_once_new() call. */
+constexpr int LIST_ONCE_MAX = 4; /* Maximum number of collections per list_once_new() call. */
 
 struct list_once;
 

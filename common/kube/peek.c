@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#define MAX_DEPTH 3 /* The deepest path of interest is object.metadata.name. */
+constexpr int MAX_DEPTH = 3; /* The deepest path of interest is object.metadata.name. */
 
 struct peek_span {
         const char *p;

@@ -4,8 +4,8 @@
 
 #include <string.h>
 
-#define MISSING_AFTER_MS 30000
-#define REVOKED_AFTER_MS (10 * 60 * 1000)
+constexpr int MISSING_AFTER_MS = 30000;
+constexpr int REVOKED_AFTER_MS = 10 * 60 * 1000;
 
 /* An RBAC denial looks like this: services "web" is forbidden: User "..." cannot patch resource ...
  * Only the first colon is examined, because messages from webhooks and policies may quote such a denial. */

@@ -13,7 +13,7 @@
 
 /* Any other result than the number of bytes received makes curl abort the transfer. */
 #define ABORT_TRANSFER(len) ((len) + 1)
-#define RETRY_AFTER_MAX_S   (6 * 3600) /* Newer versions of libcurl apply this limit themselves. */
+constexpr int RETRY_AFTER_MAX_S = 6 * 3600; /* Newer versions of libcurl apply this limit themselves. */
 
 struct kube_request *kube_request_new(struct kube *k, const struct kube_call *call)
 {

@@ -11,7 +11,7 @@
 #include "common/base/alloc.h"
 #include "common/base/table.h"
 
-#define SLOTS_MIN 16u
+constexpr unsigned SLOTS_MIN = 16;
 
 struct store_slot {
         struct object *o; /* nullptr if the slot is free. */

@@ -14,7 +14,7 @@
 #include "common/base/json.h"
 
 /* An object buffer that has grown beyond this size is freed after the object is delivered. */
-#define BUFFER_KEEP_MAX (64u * 1024)
+constexpr unsigned BUFFER_KEEP_MAX = 64 * 1024;
 
 enum stream_state {
         /* Expects the "{" of the list document or of the next watch event. A watch may also end here. */

@@ -21,9 +21,9 @@ struct stream;
 enum stream_mode { STREAM_LIST, STREAM_WATCH };
 
 /* Maximum size of a list's metadata. The continue token in it takes about 200 bytes. */
-#define STREAM_METADATA_MAX (64u * 1024)
-#define STREAM_WHOLE_MAX    ((size_t)128 << 10) /* See stream_set_mask(). */
-#define STREAM_PRUNED_MAX   ((size_t)8 << 20)
+constexpr unsigned STREAM_METADATA_MAX = 64 * 1024;
+constexpr size_t STREAM_WHOLE_MAX = 128 << 10; /* See stream_set_mask(). */
+constexpr size_t STREAM_PRUNED_MAX = 8 << 20;
 
 /* Creates a parser that calls @on_object for each object; @bytes is only valid during that call.
  *

@@ -11,7 +11,7 @@
 #include "common/base/mac.h"
 
 /* Bytes reserved for closing brackets, the keys of empty lists and the truncation flag "cut". */
-#define TAIL_RESERVE 64
+constexpr int TAIL_RESERVE = 64;
 
 static const char *const state_names[NODEREPORT_N_MEMBER_STATES] = { "alive", "suspect", "dead", "left" };
 static const char *const reason_names[NODEREPORT_N_REASONS] = { "hold", "conflict", "silent", "other", "more",

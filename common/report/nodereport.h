@@ -37,14 +37,14 @@
 #include "common/report/nodereport_bgp.h"
 
 #define NODEREPORT_ANNOTATION "metallb.io/node-report"
-#define NODEREPORT_FORMAT     7 /* The "v" that the encoder writes. */
-#define NODEREPORT_MAX        32768 /* Maximum size of the encoded report in bytes. */
+constexpr int NODEREPORT_FORMAT = 7; /* The "v" that the encoder writes. */
+constexpr int NODEREPORT_MAX = 32768; /* Maximum size of the encoded report in bytes. */
 /* With more members than this, only members that are not alive are listed. */
-#define NODEREPORT_MEMBERS_MAX 64
-#define NODEREPORT_LINKS_MAX   64 /* A speaker reports at most this many interfaces. */
-#define NODEREPORT_MOVES_MAX   32 /* A speaker reports at most this many moves. */
-#define NODEREPORT_ABSENT_MAX  32 /* A speaker reports at most this many absent speakers. */
-#define NODEREPORT_WATCHED_MAX 32 /* A speaker watches at most this many nodes. */
+constexpr int NODEREPORT_MEMBERS_MAX = 64;
+constexpr int NODEREPORT_LINKS_MAX = 64; /* A speaker reports at most this many interfaces. */
+constexpr int NODEREPORT_MOVES_MAX = 32; /* A speaker reports at most this many moves. */
+constexpr int NODEREPORT_ABSENT_MAX = 32; /* A speaker reports at most this many absent speakers. */
+constexpr int NODEREPORT_WATCHED_MAX = 32; /* A speaker watches at most this many nodes. */
 
 struct nodereport_watched { /* Another node that this speaker probes, and that has answered before. */
         const char *name;

@@ -7,7 +7,7 @@
 
 #include "common/api/object.h"
 
-#define TAIL_RESERVE 40 /* Bytes reserved for the closing brackets and "omitted". */
+constexpr int TAIL_RESERVE = 40; /* Bytes reserved for the closing brackets and "omitted". */
 
 static const char *const state_names[NODEREPORT_N_SESSION_STATES] = { "Established", "Connecting", "Down",
         "Ignored" };

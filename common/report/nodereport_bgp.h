@@ -15,9 +15,9 @@
 #include "common/base/ip.h"
 #include "common/base/json.h"
 
-#define NODEREPORT_BGP_MAX      16384
-#define NODEREPORT_TEXT_MAX     512 /* The encoder shortens a longer text. */
-#define NODEREPORT_PROBLEMS_MAX 8 /* The encoder drops further problems. */
+constexpr int NODEREPORT_BGP_MAX = 16384;
+constexpr int NODEREPORT_TEXT_MAX = 512; /* The encoder shortens a longer text. */
+constexpr int NODEREPORT_PROBLEMS_MAX = 8; /* The encoder drops further problems. */
 
 /* The states of RFC 4271 before Established are not told apart, because a session that keeps failing passes
  * through them every few seconds, and each change of the report is a write. */

@@ -13,11 +13,11 @@
 
 #include "common/base/buf.h"
 
-#define MAX_FIELDS        24 /* Maximum number of caller-supplied fields. */
-#define N_STANDARD_FIELDS 4 /* The fields caller, level, msg and ts. */
+constexpr int MAX_FIELDS = 24; /* Maximum number of caller-supplied fields. */
+constexpr int N_STANDARD_FIELDS = 4; /* The fields caller, level, msg and ts. */
 /* Bytes of a line that are reserved for the standard fields. The caller's fields share the rest. */
-#define STANDARD_FIELDS_ROOM 1024
-#define VALUE_MAX            2048 /* Maximum bytes of a string value, before escaping. */
+constexpr int STANDARD_FIELDS_ROOM = 1024;
+constexpr int VALUE_MAX = 2048; /* Maximum bytes of a string value, before escaping. */
 
 static const char *const level_names[] = { "debug", "info", "warn", "error", "none" };
 

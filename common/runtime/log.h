@@ -16,7 +16,7 @@
  * These keys are stable: service, pool, ip, node, interface, peer, error, event, op, reason. */
 #include "common/base/base.h"
 
-#define LOG_LINE_MAX 4096 /* Equals PIPE_BUF, so lines from different threads never interleave. */
+constexpr int LOG_LINE_MAX = 4096; /* Equals PIPE_BUF, so lines from different threads never interleave. */
 
 enum log_level { LOG_DEBUG, LOG_INFO, LOG_WARN, LOG_ERROR, LOG_NONE };
 

@@ -14,13 +14,13 @@
 
 #include "common/base/base.h"
 
-#define MEMTRIM_INTERVAL_MS 10000
+constexpr int MEMTRIM_INTERVAL_MS = 10000;
 /* A full trim requires the resident size to be at least this many bytes above memtrim.baseline, the resident
  * size after the last full trim. */
-#define MEMTRIM_MIN_GROWTH (1u << 20)
+constexpr unsigned MEMTRIM_MIN_GROWTH = 1 << 20;
 /* A full trim also requires the resident size to have grown by fewer bytes than this since the previous check
  * (the previous call of memtrim_is_due()). */
-#define MEMTRIM_QUIET_GROWTH (128u << 10)
+constexpr unsigned MEMTRIM_QUIET_GROWTH = 128 << 10;
 
 struct memtrim {
         uv_timer_t timer;

@@ -18,8 +18,8 @@
  * PRINT_BATCH series at a time and then resumes after the label values that it printed last, so a thread that
  * creates a series never waits for a whole scrape. */
 
-#define PRINT_BATCH 64
-#define NUMBER_LEN  32 /* Fits "-1.7976931348623157e+308" and the terminating NUL. */
+constexpr int PRINT_BATCH = 64;
+constexpr int NUMBER_LEN = 32; /* Fits "-1.7976931348623157e+308" and the terminating NUL. */
 
 /* One time series. Its key (the label values) is stored after the buckets in the same allocation, to save
  * memory: there are several series per IP address. */

@@ -24,8 +24,8 @@ DEFINE_CLEANUP(struct metrics, metrics_free);
  * set once for each family. Call this before another thread uses @m. */
 void metrics_on_full(struct metrics *m, void (*on_full)(struct metrics *m, const char *name, bool is_first));
 
-#define METRIC_SERIES_MAX 20000 /* For each family. */
-#define METRIC_LABELS_MAX 4
+constexpr int METRIC_SERIES_MAX = 20000; /* For each family. */
+constexpr int METRIC_LABELS_MAX = 4;
 
 /* Registers a metric family, or returns the existing family with that name. @labels is a null-terminated
  * list of label names in output order, or nullptr for no labels. @bounds holds the ascending bucket upper

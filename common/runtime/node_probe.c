@@ -11,8 +11,8 @@
 
 #include "common/base/ports.h"
 
-#define DISCARD_PORT 9
-#define KUBELET_PORT 10250
+constexpr int DISCARD_PORT = 9;
+constexpr int KUBELET_PORT = 10250;
 
 void node_probe_init(struct node_probe *p, const struct ip *ip, uint16_t memberlist_port)
 {

@@ -11,8 +11,8 @@
  * stall of this process never looks like silence. */
 #include "common/base/ip.h"
 
-#define NODE_PROBE_PORTS  3
-#define NODE_PROBE_WINDOW 4 /* An attempt stays open for this many rounds. */
+constexpr int NODE_PROBE_PORTS = 3;
+constexpr int NODE_PROBE_WINDOW = 4; /* An attempt stays open for this many rounds. */
 
 struct node_probe { /* Callers may read the fields but must not change them. */
         struct ip ip;

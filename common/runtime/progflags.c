@@ -6,7 +6,7 @@
 #include <assert.h>
 #include <string.h>
 
-#define PORT_PLAIN      7472
+constexpr int PORT_PLAIN = 7472;
 #define PORT_PLAIN_TEXT "7472"
 
 static const void *option_field(const void *options, const struct flag_set *set, const char *name)

@@ -5,7 +5,8 @@
 #include <stdlib.h>
 #include <uv.h>
 
-#define STEP_MIN_MS 500 /* A smaller difference can be a delay between the readings of the two clocks. */
+/* A smaller difference can be a delay between the readings of the two clocks. */
+constexpr int STEP_MIN_MS = 500;
 
 static int64_t read_offset_ms(void)
 {

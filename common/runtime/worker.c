@@ -7,7 +7,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#define TIMESLICE_NS 100000 /* The shortest time slice that Linux accepts. */
+constexpr int TIMESLICE_NS = 100000; /* The shortest time slice that Linux accepts. */
 
 /* The first version of struct sched_attr from sched_setattr(2), which glibc does not declare. */
 struct sched_attr_v0 {

@@ -5,7 +5,7 @@
 
 #include "controller/announced/internal.h"
 
-#define NODES_MAX 16 /* Maximum number of nodes named in a condition. */
+constexpr int NODES_MAX = 16; /* Maximum number of nodes named in a condition. */
 
 static const struct patch_announced keep = { .action = PATCH_KEEP };
 

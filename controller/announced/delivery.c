@@ -14,8 +14,8 @@
 #include "common/base/alloc.h"
 #include "controller/announced/internal.h"
 
-#define DEBOUNCE_MS 1000
-#define GRACE_MS    10000
+constexpr int DEBOUNCE_MS = 1000;
+constexpr int GRACE_MS = 10000;
 
 struct announced_address {
         struct tree_node node;

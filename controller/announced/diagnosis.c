@@ -12,25 +12,25 @@
 #include "common/base/fnv.h"
 #include "controller/announced/internal.h"
 
-#define ELECTED_GRACE_MS \
-        2000 /* Replaces ANNOUNCED_GRACE_MS if a node is elected and may be about to announce. */
-#define DEFAULT_RESTART_MS \
-        15000 /* The speakers' default restart time, which applies until one has reported its own. */
+/* Replaces ANNOUNCED_GRACE_MS if a node is elected and may be about to announce. */
+constexpr int ELECTED_GRACE_MS = 2000;
+/* The speakers' default restart time, which applies until one has reported its own. */
+constexpr int DEFAULT_RESTART_MS = 15000;
 /* More status objects are expected for this long after one has arrived. A node that takes over thousands of Services needs a
  * while to write them all. */
-#define BURST_GAP_MS 1000
-#define BURST_GRACE_MAX_MS \
-        (2 * 60 * 1000) /* Upper limit of the grace period while status objects keep arriving. */
+constexpr int BURST_GAP_MS = 1000;
+/* Upper limit of the grace period while status objects keep arriving. */
+constexpr int BURST_GRACE_MAX_MS = 2 * 60 * 1000;
 /* Time allowed for a speaker DaemonSet that was installed together with this controller to create its Pods. */
-#define POD_CREATION_GRACE_MS  5000
-#define SPEAKER_START_GRACE_MS 60000 /* Grace period while no speaker has reported yet. */
-#define RESYNC_MIN_MS          5000 /* Also the longest time that the rate limit imposes. */
-#define RESYNC_MAX_MS          (5 * 60 * 1000)
-#define RATE_LIMIT_MIN_MS      200
+constexpr int POD_CREATION_GRACE_MS = 5000;
+constexpr int SPEAKER_START_GRACE_MS = 60000; /* Grace period while no speaker has reported yet. */
+constexpr int RESYNC_MIN_MS = 5000; /* Also the longest time that the rate limit imposes. */
+constexpr int RESYNC_MAX_MS = 5 * 60 * 1000;
+constexpr int RATE_LIMIT_MIN_MS = 200;
 /* CPU time of one batch of diagnoses, after which the event loop gets to run. Each batch builds a model first, so it lasts
  * BATCH_MODELS times as long as that if this is longer. */
-#define BATCH_CPU_MS 50
-#define BATCH_MODELS 3
+constexpr int BATCH_CPU_MS = 50;
+constexpr int BATCH_MODELS = 3;
 
 static void run_job(struct announced_status *a, struct announced_job *job);
 

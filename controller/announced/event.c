@@ -6,7 +6,7 @@
 
 #include "common/base/fnv.h"
 
-#define INTERVAL_MS 1000 /* Time between two events after a burst. */
+constexpr int INTERVAL_MS = 1000; /* Time between two events after a burst. */
 
 static const unsigned delay_s[] = { [ANNOUNCED_CONFIG_DELAY] = 10, [ANNOUNCED_STARTUP_DELAY] = 30 };
 

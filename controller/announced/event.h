@@ -16,7 +16,7 @@
 #include "controller/status/patch.h"
 
 #define ANNOUNCED_EVENT_REASON "NotAnnounced"
-#define ANNOUNCED_EVENT_BURST  100
+constexpr int ANNOUNCED_EVENT_BURST = 100;
 
 enum announced_event_delay : uint8_t { ANNOUNCED_CONFIG_DELAY, ANNOUNCED_STARTUP_DELAY };
 

@@ -11,7 +11,8 @@
 #include "controller/announced/speaker_health.h"
 #include "controller/announced/spread.h"
 
-#define ANNOUNCED_GRACE_MS 1500 /* How long a Service must be unannounced before the cause is diagnosed. */
+/* How long a Service must be unannounced before the cause is diagnosed. */
+constexpr int ANNOUNCED_GRACE_MS = 1500;
 
 struct announced_slices {
         struct informer *inf; /* nullptr while no Service needs its slices. */

@@ -11,7 +11,7 @@
 #include "controller/announced/internal.h"
 
 /* The time between two checks for a speaker, and the time that another installation has to write its condition. */
-#define WAIT_MS 5000
+constexpr int WAIT_MS = 5000;
 
 enum other_class_step {
         OTHER_CLASS_ANNOUNCED, /* A speaker may still announce the Service. The job is queued. */

@@ -3,7 +3,7 @@
 #include "common/runtime/timer.h"
 #include "controller/announced/internal.h"
 
-#define BATCH_JOBS 64 /* Maximum number of jobs in one iteration of the event loop. */
+constexpr int BATCH_JOBS = 64; /* Maximum number of jobs in one iteration of the event loop. */
 
 static struct announced_job *job_at(struct tree_node *n)
 {

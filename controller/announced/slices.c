@@ -11,11 +11,11 @@
 #include "common/base/alloc.h"
 #include "controller/announced/internal.h"
 
-#define NAMES_MAX 64 /* More names could exceed the 8 KiB that proxies allow for a URL. */
+constexpr int NAMES_MAX = 64; /* More names could exceed the 8 KiB that proxies allow for a URL. */
 /* A watch of all slices narrows only at this many names, so that Services that come and go near NAMES_MAX cause no lists. */
-#define NARROW_AT    (NAMES_MAX / 2)
-#define DEBOUNCE_MS  500
-#define RETRY_CAP_MS 60000
+constexpr int NARROW_AT = NAMES_MAX / 2;
+constexpr int DEBOUNCE_MS = 500;
+constexpr int RETRY_CAP_MS = 60000;
 
 struct announced_slices_scope { /* What the entries need. */
         const char *ns; /* nullptr if they are in several namespaces. */

@@ -12,10 +12,10 @@
 #include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 
-#define DEBOUNCE_MS   500
-#define LOG_REPEAT_MS 60000
+constexpr int DEBOUNCE_MS = 500;
+constexpr int LOG_REPEAT_MS = 60000;
 /* Longest informer retry interval. It applies when RBAC denies the list or the CRD is not installed. */
-#define RETRY_CAP_MS 60000
+constexpr int RETRY_CAP_MS = 60000;
 
 enum speaker_health_kind { STATES, PODS, N_KINDS };
 

@@ -8,10 +8,10 @@
 
 /* Delay before reporting a second announcing node, or that only one of two IPs is announced. Usually the first node is about to
  * withdraw, and the other IP about to follow. */
-#define HANDOVER_GRACE_MS 3000
-#define DENIED_RETRY_MS   (60 * 1000)
-#define UNCONFIRMED_RETRY_MS \
-        4000 /* Retry interval after a 403, until the permission is confirmed to be missing. */
+constexpr int HANDOVER_GRACE_MS = 3000;
+constexpr int DENIED_RETRY_MS = 60 * 1000;
+/* Retry interval after a 403, until the permission is confirmed to be missing. */
+constexpr int UNCONFIRMED_RETRY_MS = 4000;
 
 static void end_handover(struct announced_status *a, struct announced_job *job)
 {

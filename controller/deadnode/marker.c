@@ -20,13 +20,14 @@
 #include "controller/deadnode/endpoints.h"
 #include "controller/deadnode/verdict.h"
 
-#define ROUND_MS      100
-#define SILENT_ROUNDS 3
-#define PAUSE_MS      500 /* After an attempt that marked nothing. Limits the work that reports can cause. */
-#define REQUEST_MS    5000
-#define PATCHES_MAX   8 /* Patches in flight. */
-#define STATE_PREFIX  "speaker-"
-#define REASON        "NodeSilent"
+constexpr int ROUND_MS = 100;
+constexpr int SILENT_ROUNDS = 3;
+/* After an attempt that marked nothing. Limits the work that reports can cause. */
+constexpr int PAUSE_MS = 500;
+constexpr int REQUEST_MS = 5000;
+constexpr int PATCHES_MAX = 8; /* Patches in flight. */
+#define STATE_PREFIX "speaker-"
+#define REASON       "NodeSilent"
 
 enum { LEASES, SLICES, N_LISTS };
 

@@ -8,10 +8,10 @@
 #include "common/base/table.h"
 #include "common/report/nodereport.h"
 
-#define DEAD_NODES_MAX   4096 /* Reports of further nodes are ignored. */
-#define DEAD_REPORTS_MAX 8 /* Further reports of one node are ignored. */
-#define DEAD_NAME_MAX    254 /* Size of the longest node name, including the NUL. */
-#define DEAD_HOLD_MS     (5 * 60 * 1000) /* Shortest interval between two markings of one node. */
+constexpr int DEAD_NODES_MAX = 4096; /* Reports of further nodes are ignored. */
+constexpr int DEAD_REPORTS_MAX = 8; /* Further reports of one node are ignored. */
+constexpr int DEAD_NAME_MAX = 254; /* Size of the longest node name, including the NUL. */
+constexpr int DEAD_HOLD_MS = 5 * 60 * 1000; /* Shortest interval between two markings of one node. */
 
 struct dead_report {
         char reporter[DEAD_NAME_MAX]; /* The node of the reporting speaker. */

@@ -20,13 +20,13 @@
 #include "controller/leader/controller_pods.h"
 #include "controller/leader/lock.h"
 
-#define READ_TIMEOUT_MS 3000
+constexpr int READ_TIMEOUT_MS = 3000;
 /* Two write timeouts fit into one lease duration. If the server applies a write up to a second after this
  * timeout, the read that follows the timeout still sees that write. */
-#define WRITE_TIMEOUT_MS   4500
-#define RELEASE_TIMEOUT_MS 1500
-#define RETRY_MS           1000 /* Delay before retrying a request that could not be sent at all. */
-#define LOG_INTERVAL_MS    60000
+constexpr int WRITE_TIMEOUT_MS = 4500;
+constexpr int RELEASE_TIMEOUT_MS = 1500;
+constexpr int RETRY_MS = 1000; /* Delay before retrying a request that could not be sent at all. */
+constexpr int LOG_INTERVAL_MS = 60000;
 
 struct elector {
         struct kube *k;

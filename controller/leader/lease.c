@@ -9,7 +9,7 @@
 
 /* Upper limit on another holder's leaseDurationSeconds. A longer duration than this process's own is honored,
  * but a duration of hours (from an edited object) must not block a takeover. */
-#define DURATION_MAX_S 60
+constexpr int DURATION_MAX_S = 60;
 /* holderIdentity that lease_observe_deleted() records for the unknown process that may still hold the
  * lease. */
 #define UNKNOWN_HOLDER "another"

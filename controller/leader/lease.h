@@ -17,8 +17,8 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 
-#define LEASE_IDENTITY_MAX 256 /* Includes the terminating NUL. Longer identities are truncated. */
-#define LEASE_TIME_MAX     32 /* Size of a MicroTime string, including the terminating NUL. */
+constexpr int LEASE_IDENTITY_MAX = 256; /* Includes the terminating NUL. Longer identities are truncated. */
+constexpr int LEASE_TIME_MAX = 32; /* Size of a MicroTime string, including the terminating NUL. */
 
 struct lease_conf {
         const char *identity;

@@ -10,19 +10,19 @@
 #include "controller/leader/controller_pods.h"
 
 /* Interval between reads of the Lease while the annotation lock is in use. */
-#define LEASE_RECHECK_MS 60000
+constexpr int LEASE_RECHECK_MS = 60000;
 /* The holder of the Lease reads the Lease marker at the longer interval. While the ConfigurationState does
  * not exist, the interval doubles from the shorter one. */
-#define MARKER_RECHECK_MIN_MS   200
-#define MARKER_RECHECK_MAX_MS   60000
-#define MARKER_AFTER_RENEWAL_MS 1000
+constexpr int MARKER_RECHECK_MIN_MS = 200;
+constexpr int MARKER_RECHECK_MAX_MS = 60000;
+constexpr int MARKER_AFTER_RENEWAL_MS = 1000;
 /* Until this process falls back to the annotation lock or to no lock, a denied request is retried after as
  * long as the denial has lasted, within these two bounds. */
-#define DENIED_RETRY_MIN_MS 1000
-#define DENIED_RETRY_MAX_MS 4000
+constexpr int DENIED_RETRY_MIN_MS = 1000;
+constexpr int DENIED_RETRY_MAX_MS = 4000;
 /* How long a permission that was never granted must be denied before it is treated as missing, if there is no
  * Lease marker; see note_denial(). */
-#define FAST_FALLBACK_MS 5000
+constexpr int FAST_FALLBACK_MS = 5000;
 
 int leader_lock_init(struct leader_lock *l, const char *identity, uint64_t now_ms)
 {

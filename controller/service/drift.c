@@ -6,17 +6,17 @@
 
 #include "common/base/fnv.h"
 
-#define REVERTS_ALLOWED 3 /* Number of times that the same content is rewritten without delay. */
-#define BACKOFF_MIN_MS  1000
-#define BACKOFF_MAX_MS  60000
-#define CHANGES_ALLOWED 30 /* Number of other writes allowed without delay in WINDOW_MS. */
-#define THROTTLE_MS     2000 /* Interval between such writes after that. */
+constexpr int REVERTS_ALLOWED = 3; /* Number of times that the same content is rewritten without delay. */
+constexpr int BACKOFF_MIN_MS = 1000;
+constexpr int BACKOFF_MAX_MS = 60000;
+constexpr int CHANGES_ALLOWED = 30; /* Number of other writes allowed without delay in WINDOW_MS. */
+constexpr int THROTTLE_MS = 2000; /* Interval between such writes after that. */
 /* From this number of edits in WINDOW_MS, the edits are blamed for exceeding CHANGES_ALLOWED. One edit changes
  * each part once or twice, so fewer edits hardly explain that many writes. */
-#define FREQUENT_EDITS 6
+constexpr int FREQUENT_EDITS = 6;
 /* Period in which CHANGES_ALLOWED applies. The count of reverts also restarts if a write has lasted this
  * long. */
-#define WINDOW_MS 60000
+constexpr int WINDOW_MS = 60000;
 
 /* ---- hashes ---- */
 

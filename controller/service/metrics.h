@@ -3,7 +3,7 @@
 /* metrics - the Prometheus metrics of the Service reconciler. Pure: no I/O, clock or logging. */
 #include "common/runtime/metrics.h"
 
-#define RECONCILER_PENDING_LABELS_MAX 16
+constexpr int RECONCILER_PENDING_LABELS_MAX = 16;
 
 enum reconciler_result {
         RECONCILER_SUCCESS,

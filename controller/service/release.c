@@ -8,8 +8,8 @@
 #include "controller/service/internal.h"
 
 /* Time to wait for another Service's status update before reporting the delay. */
-#define RELEASE_WAIT_MS 10000
-#define EVENT_REPEAT_MS 600000 /* Interval between further reports of the same delay. */
+constexpr int RELEASE_WAIT_MS = 10000;
+constexpr int EVENT_REPEAT_MS = 600000; /* Interval between further reports of the same delay. */
 
 /* Sets the addresses that the Service has lost but that are still in its status. */
 void reconciler_release_set(struct reconciler_item *item, const struct ip *ips, size_t n)

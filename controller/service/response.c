@@ -6,12 +6,13 @@
 #include "controller/service/internal.h"
 
 /* Time to wait for a write to come back through the watch. Afterwards the Service is planned anyway. */
-#define OBSERVE_TIMEOUT_MS 30000
-#define CONFLICT_WAIT_MS   2000 /* Time to wait for the newer version of the Service after a conflict. */
-#define CONFLICTS_MAX      3 /* Consecutive conflicts allowed before backing off. */
+constexpr int OBSERVE_TIMEOUT_MS = 30000;
+/* Time to wait for the newer version of the Service after a conflict. */
+constexpr int CONFLICT_WAIT_MS = 2000;
+constexpr int CONFLICTS_MAX = 3; /* Consecutive conflicts allowed before backing off. */
 /* Writes must be rejected for this long before an event is recorded. */
-#define REJECTION_EVENT_DELAY_MS  30000
-#define REJECTION_EVENT_REPEAT_MS 3600000 /* The API server keeps events for an hour. */
+constexpr int REJECTION_EVENT_DELAY_MS = 30000;
+constexpr int REJECTION_EVENT_REPEAT_MS = 3600000; /* The API server keeps events for an hour. */
 
 static bool is_base_version(const struct reconciler_item *item, const char *rv)
 {

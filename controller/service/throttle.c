@@ -7,9 +7,9 @@
 #include "controller/service/internal.h"
 
 /* The API server needs up to a second to write a large Service, so the other requests are left to small ones. */
-#define LARGE_WRITES_MAX    2
-#define LARGE_WRITE_WAIT_MS 250
-#define RECORD_INTERVAL_MS  20
+constexpr int LARGE_WRITES_MAX = 2;
+constexpr int LARGE_WRITE_WAIT_MS = 250;
+constexpr int RECORD_INTERVAL_MS = 20;
 #define FIND_CLIENT "Find the client with kubectl get service --show-managed-fields -o yaml, and stop it"
 
 /* Returns the message about @conflict, allocated in @a. */

@@ -8,8 +8,8 @@
 #include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 
-#define STATUSES     BGPCONF_N_KINDS /* The index of the ServiceBGPStatuses in bgp_cache.resources. */
-#define RETRY_CAP_MS 60000
+constexpr int STATUSES = BGPCONF_N_KINDS; /* The index of the ServiceBGPStatuses in bgp_cache.resources. */
+constexpr int RETRY_CAP_MS = 60000;
 
 struct bgp_cache_resource {
         struct bgp_cache *cache;

@@ -17,19 +17,20 @@
 #include "common/runtime/timer.h"
 #include "controller/status/patch.h"
 
-#define DEBOUNCE_MS       200 /* Delay that merges several changes into one write. */
-#define WRITE_INTERVAL_MS 1000 /* Minimum time between two writes of one object. */
-#define BUSY_INTERVAL_MS  2000 /* Replaces WRITE_INTERVAL_MS during continuous changes. */
-#define BUSY_WRITES       4 /* Consecutive writes after which BUSY_INTERVAL_MS applies. */
-#define JOBS_MAX          4 /* Maximum number of writes (writer.h) at a time. */
+constexpr int DEBOUNCE_MS = 200; /* Delay that merges several changes into one write. */
+constexpr int WRITE_INTERVAL_MS = 1000; /* Minimum time between two writes of one object. */
+constexpr int BUSY_INTERVAL_MS = 2000; /* Replaces WRITE_INTERVAL_MS during continuous changes. */
+constexpr int BUSY_WRITES = 4; /* Consecutive writes after which BUSY_INTERVAL_MS applies. */
+constexpr int JOBS_MAX = 4; /* Maximum number of writes (writer.h) at a time. */
 /* Default wait after a rejected write, and between two writes that revert drift (another client's change to
  * the status). */
-#define RETRY_MS             60000
-#define UNSUPPORTED_RETRY_MS 600000 /* Wait before retrying a write that the CRD or RBAC does not allow. */
+constexpr int RETRY_MS = 60000;
+/* Wait before retrying a write that the CRD or RBAC does not allow. */
+constexpr int UNSUPPORTED_RETRY_MS = 600000;
 /* Retry interval after a 403, until the permission is confirmed to be missing (common/kube/permission.h). */
-#define UNCONFIRMED_RETRY_MS 5000
+constexpr int UNCONFIRMED_RETRY_MS = 5000;
 /* A rejected write is reported again after this time, because its Kubernetes event expires after an hour. */
-#define EVENT_INTERVAL_MS 3600000
+constexpr int EVENT_INTERVAL_MS = 3600000;
 
 struct cr_sync_item {
         struct tree_node node;

@@ -6,8 +6,8 @@
  * in a recent watch event, this cache saves the GET before the PUT. */
 #include "common/base/json.h"
 
-#define WATCH_CACHE_EVENTS      64
-#define WATCH_CACHE_EVENT_BYTES 8192 /* Size limit of one event; larger events are not cached. */
+constexpr int WATCH_CACHE_EVENTS = 64;
+constexpr int WATCH_CACHE_EVENT_BYTES = 8192; /* Size limit of one event; larger events are not cached. */
 
 struct watch_cache { /* A ring buffer of events. A zeroed struct is an empty cache. */
         struct {

@@ -24,19 +24,19 @@
 #include "controller/status/patch.h"
 #include "controller/status/watch_cache.h"
 
-#define SEND_POLL_MS          250 /* Poll interval while may_send() returns false. */
-#define PATCH_DENIED_RETRY_MS (10 * 60 * 1000)
+constexpr int SEND_POLL_MS = 250; /* Poll interval while may_send() returns false. */
+constexpr int PATCH_DENIED_RETRY_MS = 10 * 60 * 1000;
 /* How long PUT replaces PATCH while the patch permission is not yet confirmed to be missing. */
-#define PATCH_UNCONFIRMED_RETRY_MS 5000
+constexpr int PATCH_UNCONFIRMED_RETRY_MS = 5000;
 /* Failures are reported after this time and this many attempts, so that a restart of the API server stays quiet. */
-#define FAILING_DELAY_MS  10000
-#define FAILING_ATTEMPTS  3
-#define FAILING_REPEAT_MS 3600000 /* The API server keeps events for an hour. */
+constexpr int FAILING_DELAY_MS = 10000;
+constexpr int FAILING_ATTEMPTS = 3;
+constexpr int FAILING_REPEAT_MS = 3600000; /* The API server keeps events for an hour. */
 /* Of a written object only the resourceVersion is always needed, and it comes first. */
-#define RESPONSE_HEAD_BYTES ((size_t)128 << 10)
+constexpr size_t RESPONSE_HEAD_BYTES = 128 << 10;
 /* Size of writer.resources: one element for each resource that the controller writes, such as "services", and
  * one that always stays empty. */
-#define RESOURCE_MAX 4
+constexpr int RESOURCE_MAX = 4;
 
 struct writer_job {
         TAILQ_ENTRY(writer_job) next;

@@ -18,7 +18,7 @@
  * leadership could end before the request does. */
 #include "common/kube/kube.h"
 
-#define WRITER_IN_FLIGHT 16
+constexpr int WRITER_IN_FLIGHT = 16;
 /* The start of the event that reports a call of on_failing(). */
 #define WRITER_FAILING_MESSAGE \
         "the status is out of date because updates keep failing; if an admission webhook is down, repair it " \

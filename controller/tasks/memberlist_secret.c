@@ -19,10 +19,10 @@
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 
-#define KEY_BYTES         16
-#define KEY_TEXT_LEN      22 /* Length of 16 bytes in base64, without the two padding characters. */
-#define LOG_INTERVAL_MS   60000
-#define CHECK_INTERVAL_MS 60000
+constexpr int KEY_BYTES = 16;
+constexpr int KEY_TEXT_LEN = 22; /* Length of 16 bytes in base64, without the two padding characters. */
+constexpr int LOG_INTERVAL_MS = 60000;
+constexpr int CHECK_INTERVAL_MS = 60000;
 
 struct memberlist_secret {
         struct kube *k;

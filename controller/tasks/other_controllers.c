@@ -13,11 +13,11 @@
 #include "common/runtime/log.h"
 
 /* Any tenant can give a Pod the labels of a controller. A real controller's Pod has about 10 KiB. */
-#define POD_SIZE_MAX ((size_t)128 << 10)
-#define INTERVAL_MS  120000
+constexpr size_t POD_SIZE_MAX = 128 << 10;
+constexpr int INTERVAL_MS = 120000;
 /* Replaces INTERVAL_MS when RBAC denies listing Pods, because such a denial rarely ends. */
-#define DENIED_INTERVAL_MS (60 * 60 * 1000u)
-#define LIST_TIMEOUT_MS    30000
+constexpr unsigned DENIED_INTERVAL_MS = 60 * 60 * 1000;
+constexpr int LIST_TIMEOUT_MS = 30000;
 
 /* Pods from upstream MetalLB's Helm chart have no "app" label. metallb-c's Pods carry the labels of both
  * upstream's chart and upstream's manifests. */

@@ -16,12 +16,12 @@
 
 #include "common/base/alloc.h"
 
-#define KEY_BITS           2048
-#define BACKDATE_S         3600 /* notBefore is backdated for clients whose clocks are behind. */
-#define CA_LIFETIME_FACTOR 10 /* Lifetime of a CA, as a multiple of the leaf lifetime. */
-#define DNS_MAX            253
-#define PEM_MAX            ((size_t)64 * 1024)
-#define CAS_MAX            8 /* Maximum number of CAs read from one bundle. */
+constexpr int KEY_BITS = 2048;
+constexpr int BACKDATE_S = 3600; /* notBefore is backdated for clients whose clocks are behind. */
+constexpr int CA_LIFETIME_FACTOR = 10; /* Lifetime of a CA, as a multiple of the leaf lifetime. */
+constexpr int DNS_MAX = 253;
+constexpr size_t PEM_MAX = 64 * 1024;
+constexpr int CAS_MAX = 8; /* Maximum number of CAs read from one bundle. */
 
 static void bio_freep(BIO **b)
 {

@@ -10,7 +10,7 @@
 #include "common/base/alloc.h"
 #include "common/base/base64.h"
 
-#define PEM_MAX ((size_t)64 * 1024) /* Size limit of one key or certificate chain. */
+constexpr size_t PEM_MAX = 64 * 1024; /* Size limit of one key or certificate chain. */
 
 /* ---- base64 ---- */
 

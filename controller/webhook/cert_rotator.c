@@ -23,17 +23,17 @@
 
 /* Longest time between two checks of the certificates against the wall clock. It is short, because a certificate from a
  * clock that was ahead is not valid yet after the correction, and every webhook call fails until it is replaced. */
-#define RESYNC_MAX_S 30
-#define RETRY_CAP_MS 30000
+constexpr int RESYNC_MAX_S = 30;
+constexpr int RETRY_CAP_MS = 30000;
 /* Time for the API servers to load a new CA bundle. The old certificate is served meanwhile. */
-#define BUNDLE_PROPAGATION_MS 5000
+constexpr int BUNDLE_PROPAGATION_MS = 5000;
 /* Minimum time between two writes of one object. The watch can deliver a write later than its response, and another
  * client may keep undoing it. */
-#define REWRITE_INTERVAL_MS 1000
-#define DENIED_RETRY_MS     600000 /* Wait before retrying a write whose permission is missing. */
+constexpr int REWRITE_INTERVAL_MS = 1000;
+constexpr int DENIED_RETRY_MS = 600000; /* Wait before retrying a write whose permission is missing. */
 /* Retry interval after a 403, until the permission is confirmed to be missing. */
-#define UNCONFIRMED_RETRY_MS 5000
-#define LOG_INTERVAL_MS      60000
+constexpr int UNCONFIRMED_RETRY_MS = 5000;
+constexpr int LOG_INTERVAL_MS = 60000;
 /* The same field manager as upstream MetalLB's rotator, because users refer to this name in their GitOps
  * tools. */
 #define FIELD_MANAGER "MetalLB"

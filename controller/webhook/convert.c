@@ -11,10 +11,10 @@
 
 #define GROUP "metallb.io/"
 /* CONVERT_ANNOTATION holds a few fields. One with more JSON values is ignored, because it is parsed too. */
-#define SAVED_VALUES_MAX 100
+constexpr int SAVED_VALUES_MAX = 100;
 /* Annotations can have 256 KiB, and the rest of a BGPPeer is small. */
-#define OBJECT_MAX ((size_t)1 << 20)
-#define UID_MAX    128
+constexpr size_t OBJECT_MAX = 1 << 20;
+constexpr int UID_MAX = 128;
 
 static const char *const only_v1beta2[] = { "connectTime", "disableMP", "dualStackAddressFamily",
         "dynamicASN", "enableGracefulRestart", "interface", "localASN", "passwordSecret", "vrf" };

@@ -21,9 +21,9 @@
 #include "common/api/pool.h"
 #include "controller/webhook/validate.h"
 
-#define WEBHOOK_WARNINGS_MAX  8
-#define WEBHOOK_WARNING_BYTES 256 /* The API server may truncate longer warnings. */
-#define WEBHOOK_DENIAL_BYTES  1536 /* Holds the denial of protection.c with the longest names. */
+constexpr int WEBHOOK_WARNINGS_MAX = 8;
+constexpr int WEBHOOK_WARNING_BYTES = 256; /* The API server may truncate longer warnings. */
+constexpr int WEBHOOK_DENIAL_BYTES = 1536; /* Holds the denial of protection.c with the longest names. */
 
 enum webhook_operation { WEBHOOK_OP_CREATE, WEBHOOK_OP_UPDATE, WEBHOOK_OP_DELETE, WEBHOOK_OP_OTHER };
 

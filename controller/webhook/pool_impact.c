@@ -15,7 +15,8 @@
 #include "common/ipam/reclaim/target.h"
 #include "controller/webhook/internal.h"
 
-#define NAMES_MAX 4 /* Maximum number of Services named in the warning, which is limited to 256 bytes. */
+/* Maximum number of Services named in the warning, which is limited to 256 bytes. */
+constexpr int NAMES_MAX = 4;
 
 constexpr size_t HINTS_MAX = 4; /* Maximum number of warnings that name a command. */
 

@@ -28,25 +28,25 @@
 #include "controller/webhook/cert_rotator.h"
 #include "controller/webhook/convert.h"
 
-#define CONNECTIONS_MAX 64
-#define BODIES_MAX ((size_t)6 << 20) /* Total size of all requests being read and responses being sent. */
+constexpr int CONNECTIONS_MAX = 64;
+constexpr size_t BODIES_MAX = 6 << 20; /* Total size of all requests being read and responses being sent. */
 /* Maximum number of waiting requests. Further requests are validated against the cached data only. */
-#define WAITING_MAX 16
+constexpr int WAITING_MAX = 16;
 /* A larger request never waits, because it would tie up too much memory. */
-#define WAITING_BODY_MAX   ((size_t)128 << 10)
-#define WAITING_VALUES_MAX 2000
+constexpr size_t WAITING_BODY_MAX = 128 << 10;
+constexpr int WAITING_VALUES_MAX = 2000;
 /* Each list of all Services, Nodes or Namespaces takes as much memory as their cache. */
-#define CLUSTER_LISTS_MAX 2
-#define LIST_TIMEOUT_MS   4000 /* The API server's timeout for a webhook call is 10 s. */
+constexpr int CLUSTER_LISTS_MAX = 2;
+constexpr int LIST_TIMEOUT_MS = 4000; /* The API server's timeout for a webhook call is 10 s. */
 /* Longest wait for the watch to deliver an admitted change. It usually takes a few milliseconds. */
-#define CACHE_WAIT_MS     300
-#define EXPECTATIONS_MAX  32
-#define LISTEN_RETRY_MS   2000 /* Wait before trying again to listen. */
-#define OPTIONAL_RETRY_MS 60000 /* Longest retry interval for a kind that RBAC may deny. */
-#define LOG_INTERVAL_MS   60000
-#define JSON              "application/json"
+constexpr int CACHE_WAIT_MS = 300;
+constexpr int EXPECTATIONS_MAX = 32;
+constexpr int LISTEN_RETRY_MS = 2000; /* Wait before trying again to listen. */
+constexpr int OPTIONAL_RETRY_MS = 60000; /* Longest retry interval for a kind that RBAC may deny. */
+constexpr int LOG_INTERVAL_MS = 60000;
+#define JSON "application/json"
 /* The kinds without which the server is not ready. */
-#define ESSENTIAL_KINDS (WEBHOOK_BIT(WEBHOOK_POOLS) | WEBHOOK_BIT(WEBHOOK_L2ADVS))
+constexpr unsigned ESSENTIAL_KINDS = WEBHOOK_BIT(WEBHOOK_POOLS) | WEBHOOK_BIT(WEBHOOK_L2ADVS);
 
 /* One admission request, from its arrival until its response. */
 struct webhook_request {

@@ -11,8 +11,8 @@
 
 #define REVIEW_VERSION "admission.k8s.io/v1"
 #define GROUP          "metallb.io"
-#define UID_MAX        128
-#define UNNAMED        "(unnamed)" /* Name for an object that has none yet; no real object can have it. */
+constexpr int UID_MAX = 128;
+#define UNNAMED "(unnamed)" /* Name for an object that has none yet; no real object can have it. */
 
 static const struct webhook_validator validators[] = {
         { "/validate-metallb-io-v1beta1-ipaddresspool", "IPAddressPool", pool_decode,

@@ -34,8 +34,8 @@
 
 /* Any Pod can send a review, so these limits bound its memory. The first holds two versions of the largest object that
  * etcd stores, and each holds a list of 1,000 BGPPeers. */
-#define WEBHOOK_BODY_MAX        ((size_t)4 << 20)
-#define WEBHOOK_JSON_VALUES_MAX 100000u
+constexpr size_t WEBHOOK_BODY_MAX = 4 << 20;
+constexpr unsigned WEBHOOK_JSON_VALUES_MAX = 100000;
 
 /* Returns 0, or ERR_TOO_BIG with a message. */
 int webhook_check_size(const char *body, size_t len, struct err *e) MUST_CHECK;
@@ -57,9 +57,9 @@ enum webhook_kind {
 
 #define WEBHOOK_BIT(kind) (1u << (kind))
 /* The kinds that improve the warnings of any review. Put them into the snapshot if they are at hand. */
-#define WEBHOOK_OPTIONAL_KINDS (WEBHOOK_BIT(WEBHOOK_BGP_PEERS) | WEBHOOK_BIT(WEBHOOK_BGP_ADVS))
+constexpr unsigned WEBHOOK_OPTIONAL_KINDS = WEBHOOK_BIT(WEBHOOK_BGP_PEERS) | WEBHOOK_BIT(WEBHOOK_BGP_ADVS);
 /* Likewise, but a cache of these is as good as a list. */
-#define WEBHOOK_CACHED_KINDS (WEBHOOK_BIT(WEBHOOK_SERVICES) | WEBHOOK_BIT(WEBHOOK_NAMESPACES))
+constexpr unsigned WEBHOOK_CACHED_KINDS = WEBHOOK_BIT(WEBHOOK_SERVICES) | WEBHOOK_BIT(WEBHOOK_NAMESPACES);
 
 struct webhook_object_list { /* The objects of one kind, borrowed and in any order. */
         const struct object *const *v;

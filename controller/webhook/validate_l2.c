@@ -12,7 +12,7 @@
 #include "common/ipam/overlap.h"
 #include "controller/webhook/internal.h"
 
-#define LINT_WARNINGS_MAX 3 /* Maximum number of warnings about the entries of one pool. */
+constexpr int LINT_WARNINGS_MAX = 3; /* Maximum number of warnings about the entries of one pool. */
 
 /* ---- overlapping pools ---- */
 

@@ -8,7 +8,7 @@
 #include "common/api/pool.h"
 #include "common/runtime/log.h"
 
-#define LISTED_MAX 64
+constexpr int LISTED_MAX = 64;
 
 struct invalid_objects {
         const struct object *v[LISTED_MAX];

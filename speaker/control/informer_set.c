@@ -6,7 +6,8 @@
 
 #include "common/runtime/log.h"
 
-#define LOG_REPEAT_MS 300000 /* Interval between repeated log messages about an unusable API server. */
+/* Interval between repeated log messages about an unusable API server. */
+constexpr int LOG_REPEAT_MS = 300000;
 
 static uint64_t now_ms(const struct informer_set *s)
 {

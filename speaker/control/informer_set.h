@@ -6,7 +6,7 @@
 #include "common/runtime/closer.h"
 #include "common/runtime/metrics.h"
 
-#define INFORMER_SET_MAX 8
+constexpr int INFORMER_SET_MAX = 8;
 
 struct informer_set_resource {
         const struct resource_type *type;

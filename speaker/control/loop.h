@@ -7,7 +7,7 @@
  * announcements stay as they are. Changes that arrive in one loop iteration are processed as a batch. */
 #include "speaker/control/announcer.h"
 
-#define CONTROL_ANNOUNCERS_MAX 2
+constexpr int CONTROL_ANNOUNCERS_MAX = 2;
 
 struct control_conf { /* Copied by control_new(). The strings and each announcer's `self` are borrowed. */
         struct kube *kube; /* API client. The control loop runs on the client's libuv loop. */

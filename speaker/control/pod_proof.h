@@ -4,7 +4,7 @@
 #include "common/api/misc.h"
 
 /* A Pod that takes longer than this to create or to delete is stuck, for example on an image or a dead node. */
-#define POD_PROOF_START_S 10
+constexpr int POD_PROOF_START_S = 10;
 
 /* True if a process's own Pod is being deleted, is gone, or has been replaced. @pods are all Pods that may be
  * that Pod, and @uid is its UID, or nullptr if the process has never seen it. */

@@ -10,11 +10,11 @@
 #include "common/runtime/closer.h"
 #include "speaker/control/pod_proof.h"
 
-#define PODS_MAX \
-        16 /* A response with more Pods is ignored, because the selector matches more than speakers. */
+/* A response with more Pods is ignored, because the selector matches more than speakers. */
+constexpr int PODS_MAX = 16;
 /* The last part of a time limit runs as a second timer period. If this process was stalled, the loop then reads a
  * response that has already arrived. */
-#define LAST_READ_MS 20
+constexpr int LAST_READ_MS = 20;
 
 struct pod_read {
         LIST_ENTRY(pod_read) link;

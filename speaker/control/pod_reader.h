@@ -7,9 +7,9 @@
 #include "common/api/misc.h"
 #include "common/kube/kube.h"
 
-#define POD_READER_OWN_MS  1000 /* The time limit of pod_reader_read_own(). */
-#define POD_READER_NODE_MS 3000 /* The time limit of pod_reader_read_node(). */
-#define POD_READER_MAX     32 /* Maximum number of nodes that are read at the same time. */
+constexpr int POD_READER_OWN_MS = 1000; /* The time limit of pod_reader_read_own(). */
+constexpr int POD_READER_NODE_MS = 3000; /* The time limit of pod_reader_read_node(). */
+constexpr int POD_READER_MAX = 32; /* Maximum number of nodes that are read at the same time. */
 
 struct pod_reader;
 

@@ -5,7 +5,7 @@
 #include "common/runtime/log.h"
 
 /* Longest retry interval, and so the longest time until a newly granted RBAC permission is noticed. */
-#define RETRY_MAX_MS 30000
+constexpr int RETRY_MAX_MS = 30000;
 
 static void on_change(void *ctx, const struct object *old, const struct object *now)
 {

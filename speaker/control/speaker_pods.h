@@ -6,7 +6,7 @@
 #include "common/runtime/closer.h"
 #include "speaker/control/revisions.h"
 
-#define SPEAKER_PODS_LISTENERS_MAX 3
+constexpr int SPEAKER_PODS_LISTENERS_MAX = 3;
 
 struct speaker_pods_listener {
         /* Called as informer_conf.on_change() is, and with two NULLs when the list is complete or has been refused. */

@@ -10,7 +10,7 @@
 #include "common/runtime/log.h"
 #include "speaker/layer2/memberlist/config_files.h"
 
-#define SECRET_POLL_MS 5000
+constexpr int SECRET_POLL_MS = 5000;
 
 static void publish_keys(struct key_rotation *kr, const char *message)
 {

@@ -11,10 +11,10 @@
 #include "common/base/buf.h"
 #include "common/runtime/read_file.h"
 
-#define FORMAT     "metallb-speaker-starts 1 %u %" PRIu64 "\n"
-#define FORMAT_IN  "metallb-speaker-starts 1 %9u %" SCNu64 "%c"
-#define TEXT_MAX   80
-#define STARTS_MAX 1000
+#define FORMAT    "metallb-speaker-starts 1 %u %" PRIu64 "\n"
+#define FORMAT_IN "metallb-speaker-starts 1 %9u %" SCNu64 "%c"
+constexpr int TEXT_MAX = 80;
+constexpr int STARTS_MAX = 1000;
 
 unsigned restart_count_next(const char *text, uint64_t now_s)
 {

@@ -12,8 +12,8 @@
 #include "common/base/base.h"
 
 /* After this many seconds without a restart, the next start counts as the first restart. */
-#define RESTART_COUNT_RESET_S      600
-#define RESTART_COUNT_MAX_DELAY_MS 300000u
+constexpr int RESTART_COUNT_RESET_S = 600;
+constexpr unsigned RESTART_COUNT_MAX_DELAY_MS = 300000;
 
 /* Returns the number of consecutive starts, including a start at @now_s (Unix time). @text is the content of
  * the file, or nullptr for the very first start. */

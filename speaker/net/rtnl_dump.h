@@ -4,7 +4,7 @@
  * datagram while it is read, so the call waits at most for the kernel's RTNL lock. */
 #include "speaker/net/rtnl_parse.h"
 
-#define RTNL_DATAGRAM_MAX 32768 /* The largest datagram that the kernel sends in a dump. */
+constexpr int RTNL_DATAGRAM_MAX = 32768; /* The largest datagram that the kernel sends in a dump. */
 
 struct rtnl_dump {
         uint16_t type; /* RTM_GETADDR, RTM_GETROUTE or RTM_GETNEIGH. */

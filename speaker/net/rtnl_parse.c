@@ -5,7 +5,7 @@
 #include <errno.h>
 #include <string.h>
 
-#define ERRNO_MAX 4095
+constexpr int ERRNO_MAX = 4095;
 
 static void skip(struct rtnl_span *s, size_t len)
 {

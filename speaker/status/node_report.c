@@ -10,8 +10,8 @@
 #include "common/base/rng.h"
 #include "common/runtime/closer.h"
 
-#define DEBOUNCE_MS        2000
-#define JITTER_PER_NODE_MS 100
+constexpr int DEBOUNCE_MS = 2000;
+constexpr int JITTER_PER_NODE_MS = 100;
 
 struct node_reporter {
         struct node_reporter_conf conf;

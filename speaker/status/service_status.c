@@ -36,18 +36,20 @@
 #include "speaker/status/status_object.h"
 #include "speaker/status/status_sweep.h"
 
-#define IN_FLIGHT          8
-#define OBSERVE_TIMEOUT_MS 30000
-#define LOG_INTERVAL_MS    3600000
-#define REJECTED_RETRY_MS  600000 /* Wait before retrying a write that was rejected for one object only. */
+constexpr int IN_FLIGHT = 8;
+constexpr int OBSERVE_TIMEOUT_MS = 30000;
+constexpr int LOG_INTERVAL_MS = 3600000;
+/* Wait before retrying a write that was rejected for one object only. */
+constexpr int REJECTED_RETRY_MS = 600000;
 /* Maximum number of Services that a sweep selects by name. With more, it lists the objects of all
  * Services. */
-#define SWEEP_NAMES_MAX 50
-#define UNSWEPT_UNKNOWN (SWEEP_NAMES_MAX + 1)
+constexpr int SWEEP_NAMES_MAX = 50;
+constexpr int UNSWEPT_UNKNOWN = SWEEP_NAMES_MAX + 1;
 /* Minimum time between two sweeps of all Services while new Services keep arriving, because such a list is
  * expensive. */
-#define FULL_SWEEP_INTERVAL_MS 30000
-#define EXPECT_DELETED 1 /* Value of service_status_entry.expected while waiting to observe a deletion. */
+constexpr int FULL_SWEEP_INTERVAL_MS = 30000;
+/* Value of service_status_entry.expected while waiting to observe a deletion. */
+constexpr int EXPECT_DELETED = 1;
 
 struct service_status_entry { /* The state of one Service. Keep it small: there may be thousands. */
         struct tree_node node; /* Ordered by namespace and name. */

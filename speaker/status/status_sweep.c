@@ -13,7 +13,7 @@
 #include "common/kube/stream.h"
 #include "speaker/status/status_object.h"
 
-#define OBJECT_MAX ((size_t)1 << 20)
+constexpr size_t OBJECT_MAX = 1 << 20;
 
 struct status_sweep {
         /* The strings in conf are not used after status_sweep_start() returns. */

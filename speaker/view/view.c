@@ -12,8 +12,8 @@
 #include "common/base/array.h"
 
 /* Size limit of a key: a namespace plus a name. The API server allows 63 and 253 characters. */
-#define KEY_MAX        1024
-#define SLOT_ALIGNMENT sizeof(uint64_t)
+constexpr int KEY_MAX = 1024;
+constexpr size_t SLOT_ALIGNMENT = sizeof(uint64_t);
 
 struct view_grace { /* The grace period of a Service that has lost its last endpoint. */
         TAILQ_ENTRY(view_grace) link;

@@ -17,8 +17,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define MAX_PORTS 8
-#define MAX_FDS   512
+constexpr int MAX_PORTS = 8;
+constexpr int MAX_FDS = 512;
 
 static char name[65];
 /* First the listening sockets (TCP, then UDP, for each port), followed by the accepted connections. */

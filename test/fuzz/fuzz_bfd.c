@@ -7,7 +7,7 @@
 #include "speaker/bgp/bfd/problem.h"
 #include "test/fuzz/require.h"
 
-#define STEP_LEN (2 + BFD_PACKET_LEN)
+constexpr int STEP_LEN = 2 + BFD_PACKET_LEN;
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -10,7 +10,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-#define PLACES 2
+constexpr int PLACES = 2;
 
 enum { POOLS = BGPCONF_N_KINDS, SECRETS, N_KINDS };
 

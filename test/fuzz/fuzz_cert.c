@@ -14,7 +14,7 @@
 #include "controller/webhook/cert_objects.h"
 #include "test/fuzz/require.h"
 
-#define NOW 1800000000
+constexpr int NOW = 1800000000;
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -7,7 +7,7 @@
 
 #include "speaker/layer2/memberlist/wire/lzw.h"
 
-#define LIMIT 100000
+constexpr int LIMIT = 100000;
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

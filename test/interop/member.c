@@ -12,7 +12,7 @@
 #include "common/runtime/log.h"
 #include "speaker/layer2/memberlist/transport.h"
 
-#define MEMBERS_MAX 4096
+constexpr int MEMBERS_MAX = 4096;
 
 struct program {
         uv_loop_t loop;

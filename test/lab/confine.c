@@ -22,7 +22,7 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-#define RULE_LEN 5 /* Maximum number of BPF instructions per rule. */
+constexpr int RULE_LEN = 5; /* Maximum number of BPF instructions per rule. */
 
 #if defined(__x86_64__)
 #define ARCH AUDIT_ARCH_X86_64

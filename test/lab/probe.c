@@ -39,10 +39,10 @@
 #include <time.h>
 #include <unistd.h>
 
-#define ADDRS_MAX     2048
-#define EVENTS_MAX    256
-#define MACS_MAX      16
-#define LATE_REPLY_NS 500000000u
+constexpr int ADDRS_MAX = 2048;
+constexpr int EVENTS_MAX = 256;
+constexpr int MACS_MAX = 16;
+constexpr unsigned LATE_REPLY_NS = 500000000;
 
 struct addr {
         bool v6;

@@ -7,7 +7,7 @@
 #include <pcap/pcap.h>
 #include <stdio.h>
 
-#define BUFFER_BYTES (8 << 20)
+constexpr int BUFFER_BYTES = 8 << 20;
 
 static pcap_t *open_interface(const char *name, const char *filter)
 {

@@ -10,8 +10,8 @@
 #include "common/http/server.h"
 #include "test/lib/tcp_client.h"
 
-#define HTTP_HANDLER_BIG_SIZE ((size_t)1024 * 1024)
-#define GET(path)             "GET " path " HTTP/1.1\r\nHost: x\r\n\r\n"
+constexpr size_t HTTP_HANDLER_BIG_SIZE = 1024 * 1024;
+#define GET(path) "GET " path " HTTP/1.1\r\nHost: x\r\n\r\n"
 
 struct http_handler {
         uv_loop_t loop;

@@ -18,7 +18,7 @@
 
 #include "test/lib/clock.h"
 
-#define WAIT_MS 20000
+constexpr int WAIT_MS = 20000;
 
 static uint64_t now_ms(void)
 {

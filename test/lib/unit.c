@@ -10,7 +10,8 @@
 
 #include "test/lib/clock.h"
 
-#define OPEN_FILES 8192 /* Some tests flood a server with more connections than a login's limit of 1,024. */
+/* Some tests flood a server with more connections than a login's limit of 1,024. */
+constexpr int OPEN_FILES = 8192;
 
 static struct unit_test *tests;
 static bool forks; /* Set once, before the first test. */

@@ -15,7 +15,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define MEMORY_MAX (1u << 28) /* A mutant may allocate in an endless loop. */
+constexpr unsigned MEMORY_MAX = 1 << 28; /* A mutant may allocate in an endless loop. */
 
 unsigned mutant_active = MUTANTS_MAX;
 bool mutant_reached[MUTANTS_MAX];

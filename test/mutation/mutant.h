@@ -3,7 +3,7 @@
 /* mutant - forces one condition of the instrumented code, and records the values that all conditions take.
  * Mutant 2 * n + v inverts condition n whenever its value is v. */
 
-#define MUTANTS_MAX 65536
+constexpr int MUTANTS_MAX = 65536;
 
 extern unsigned mutant_active; /* MUTANTS_MAX if there is none. */
 extern bool mutant_reached[MUTANTS_MAX];

@@ -5,9 +5,9 @@
 #include "test/sim/failover.h"
 #include "test/sim/internal.h"
 
-#define JOIN_TIMEOUT_MS 5000 /* As in speaker/layer2/dataplane/membership.c. */
-#define WATCH_RETRY_MS  500
-#define AWAITED_MAX     64
+constexpr int JOIN_TIMEOUT_MS = 5000; /* As in speaker/layer2/dataplane/membership.c. */
+constexpr int WATCH_RETRY_MS = 500;
+constexpr int AWAITED_MAX = 64;
 
 static const char *const lan_name[] = { "eth0" };
 

@@ -2,12 +2,12 @@
 /* Plans the faults of each kind of event; see schedule.h. */
 #include "test/sim/schedule.h"
 
-#define ALL_NODES    UINT64_MAX
-#define ALL_SERVICES ((1u << SIM_SERVICES) - 1)
-#define STEPS_MAX    6 /* An event that goes from node to node ends after this many. */
-#define HOUR_MS      3600000
-#define FLAPPING_MS  90000 /* Longer than the minute over which it is judged. */
-#define START_MS     3000 /* After a boot, each process starts within this time. */
+constexpr uint64_t ALL_NODES = UINT64_MAX;
+constexpr unsigned ALL_SERVICES = (1u << SIM_SERVICES) - 1;
+constexpr int STEPS_MAX = 6; /* An event that goes from node to node ends after this many. */
+constexpr int HOUR_MS = 3600000;
+constexpr int FLAPPING_MS = 90000; /* Longer than the minute over which it is judged. */
+constexpr int START_MS = 3000; /* After a boot, each process starts within this time. */
 
 static uint64_t below(struct schedule *r, uint64_t n)
 {

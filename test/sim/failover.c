@@ -11,15 +11,15 @@
 #include "test/sim/internal.h"
 
 /* These values mirror speaker/layer2/dataplane/membership.c and loop.c, and speaker/control/pod_reader.h. */
-#define FAST_PING_MS         100
-#define FAST_PING_TIMEOUT_MS 80
-#define FAST_PING_PER_S      200
-#define PEER_LIST_MAX        1024
-#define HANDOVER_MS          150
-#define REFRESH_MS           30000
-#define OWN_POD_MS           300 /* Longest time for which a stopping speaker reads its own Pod. */
-#define KEEPALIVE_MS \
-        5000 /* As in common/kube/curl_uv.c. A watch notices a broken connection within this time. */
+constexpr int FAST_PING_MS = 100;
+constexpr int FAST_PING_TIMEOUT_MS = 80;
+constexpr int FAST_PING_PER_S = 200;
+constexpr int PEER_LIST_MAX = 1024;
+constexpr int HANDOVER_MS = 150;
+constexpr int REFRESH_MS = 30000;
+constexpr int OWN_POD_MS = 300; /* Longest time for which a stopping speaker reads its own Pod. */
+/* As in common/kube/curl_uv.c. A watch notices a broken connection within this time. */
+constexpr int KEEPALIVE_MS = 5000;
 
 /* ---- Callbacks from the failover state machine ---- */
 

@@ -12,18 +12,18 @@
 #include "speaker/layer2/failover/failover.h"
 #include "test/sim/sim.h"
 
-#define SIM_FAILOVER_VIPS 4 /* Maximum number of VIPs in a random schedule. */
+constexpr int SIM_FAILOVER_VIPS = 4; /* Maximum number of VIPs in a random schedule. */
 /* From this size on, the cluster starts fully formed, because so many members would not all join at the same
  * moment. */
-#define SIM_FAILOVER_LARGE 100
-#define SIM_NOBODY         UINT32_MAX
-#define SIM_API_SKEW_MS    20 /* Spread of the times at which the members see a change in the API. */
-#define SIM_API_CHECK_MS   1000 /* API_CHECK_TIMEOUT_MS */
-#define SIM_CONTROL_MS     30 /* Longest time for the control loop to act on a change of the members. */
+constexpr int SIM_FAILOVER_LARGE = 100;
+constexpr uint32_t SIM_NOBODY = UINT32_MAX;
+constexpr int SIM_API_SKEW_MS = 20; /* Spread of the times at which the members see a change in the API. */
+constexpr int SIM_API_CHECK_MS = 1000; /* API_CHECK_TIMEOUT_MS */
+constexpr int SIM_CONTROL_MS = 30; /* Longest time for the control loop to act on a change of the members. */
 
-#define SIM_POD_NODES 64 /* Only this many nodes run Pods of Services. */
+constexpr int SIM_POD_NODES = 64; /* Only this many nodes run Pods of Services. */
 /* The client of VIP i uses Service i % SIM_FAILOVER_VIPS. The Service SIM_FAILOVER_VIPS places later may share the IP. */
-#define SIM_SERVICES (2 * SIM_FAILOVER_VIPS)
+constexpr int SIM_SERVICES = 2 * SIM_FAILOVER_VIPS;
 
 /* The values are the first interface indexes on each node. SIM_CARD is a second card without an address. */
 enum sim_link { SIM_MANAGEMENT = 1, SIM_LAN, SIM_CARD, SIM_N_LINKS };
@@ -290,8 +290,8 @@ enum sim_syn_reply sim_forward_syn(struct sim_failover *cluster, unsigned from, 
 
 /* ---- client.c ---- */
 
-#define SIM_CLIENT_CACHE_MS \
-        5000 /* The client asks again after this time without a reply from its cached address. */
+/* The client asks again after this time without a reply from its cached address. */
+constexpr int SIM_CLIENT_CACHE_MS = 5000;
 
 /* Returns the node whose MAC address node @k gives in reply to a request for the VIP, or SIM_NOBODY. */
 typedef unsigned (*sim_reply_fn)(const void *ctx, unsigned k, unsigned vip);

@@ -7,12 +7,13 @@
 #include "test/sim/internal.h"
 #include "test/sim/schedule.h"
 
-#define METALLB_DETECT_MS 7000
-#define METALLB_PROBE_MS  2000 /* The part of that time until a probe has failed. */
-#define PAUSE_GAP_MS      30000 /* A node that goes down again within this time of a pause gets no wait. */
-#define QUIET_MS          2000 /* A cluster has settled once it has been in order for this long. */
-#define REVERT_MS \
-        10000 /* A speaker that was reverted to a snapshot works with the others again within this time. */
+constexpr int METALLB_DETECT_MS = 7000;
+constexpr int METALLB_PROBE_MS = 2000; /* The part of that time until a probe has failed. */
+/* A node that goes down again within this time of a pause gets no wait. */
+constexpr int PAUSE_GAP_MS = 30000;
+constexpr int QUIET_MS = 2000; /* A cluster has settled once it has been in order for this long. */
+/* A speaker that was reverted to a snapshot works with the others again within this time. */
+constexpr int REVERT_MS = 10000;
 
 /* Most clusters are small, because they find the most bugs per CPU second. One of the first 250 schedules has a large
  * cluster, and one of the first 20,000 has 1,000 members. */

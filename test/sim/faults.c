@@ -7,7 +7,7 @@
 #include "test/sim/internal.h"
 #include "test/sim/schedule.h"
 
-#define LOSS_OF_1000 300
+constexpr int LOSS_OF_1000 = 300;
 
 static const struct {
         const char *name;

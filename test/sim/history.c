@@ -10,14 +10,14 @@
 #include "speaker/layer2/failover/internal.h"
 #include "test/sim/failover.h"
 
-#define STAYING     3 /* The first nodes stay, and the others may go for good. */
-#define CHANGES_MAX 24
-#define SETTLE_MS   (FAILOVER_FAILBACK_MAX_MS + 20000)
-#define QUIET_MS    (FAILOVER_FORGET_MS - SETTLE_MS + 60000)
-#define START_MS    45000 /* New speakers have settled by then, after their failback delay. */
-#define GIVE_UP_MS  20000
-#define PROMISED_MS 1000 /* The longest outage after a power loss. */
-#define PAUSED_MS   5200 /* The same for a node that has paused. */
+constexpr int STAYING = 3; /* The first nodes stay, and the others may go for good. */
+constexpr int CHANGES_MAX = 24;
+constexpr unsigned SETTLE_MS = FAILOVER_FAILBACK_MAX_MS + 20000;
+constexpr unsigned QUIET_MS = FAILOVER_FORGET_MS - SETTLE_MS + 60000;
+constexpr int START_MS = 45000; /* New speakers have settled by then, after their failback delay. */
+constexpr int GIVE_UP_MS = 20000;
+constexpr int PROMISED_MS = 1000; /* The longest outage after a power loss. */
+constexpr int PAUSED_MS = 5200; /* The same for a node that has paused. */
 
 enum change { NODE_GOES, REBOOT, ROUTE, CARD, INTERFACE, N_CHANGES };
 

@@ -14,13 +14,13 @@
 
 #include "test/sim/schedule.h"
 
-#define CLAIM_MS     3000 /* Wait for a better candidate that does not know a new VIP. */
-#define VERIFYING_MS 1000 /* Time to recognize a reply from a proxy. */
-#define REFRESH_MS   33000 /* Longest interval between announcements. */
-#define RECOVERY_MS \
-        900000 /* Limit for memberlist's recovery and the failback delays, which double with each fault. */
-#define STEP_MS       250
-#define JUDGE_STEP_MS 50
+constexpr int CLAIM_MS = 3000; /* Wait for a better candidate that does not know a new VIP. */
+constexpr int VERIFYING_MS = 1000; /* Time to recognize a reply from a proxy. */
+constexpr int REFRESH_MS = 33000; /* Longest interval between announcements. */
+/* Limit for memberlist's recovery and the failback delays, which double with each fault. */
+constexpr int RECOVERY_MS = 900000;
+constexpr int STEP_MS = 250;
+constexpr int JUDGE_STEP_MS = 50;
 
 static const char *const names[N_INVARIANTS] = { "single owner", "answered", "no idle wait", "right owner",
         "no longer outage", "no needless move", "true events", "promised time", "promised stay", "in contact",

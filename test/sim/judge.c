@@ -12,9 +12,9 @@
 
 #include "test/sim/schedule.h"
 
-#define OUTAGE_SLACK_MS 1000
-#define CHECK_MS        1400 /* Interval between forwarding checks. */
-#define RETRY_MS        1000 /* Longest interval between requests to a silent peer. */
+constexpr int OUTAGE_SLACK_MS = 1000;
+constexpr int CHECK_MS = 1400; /* Interval between forwarding checks. */
+constexpr int RETRY_MS = 1000; /* Longest interval between requests to a silent peer. */
 
 static bool is_flapping(const struct schedule *r)
 {

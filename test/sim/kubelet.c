@@ -5,12 +5,12 @@
 
 #include "test/sim/failover.h"
 
-#define LEAVE_MS \
-        1200 /* Longest time that a speaker takes to exit, as in speaker/layer2/dataplane/membership.c. */
-#define POLL_MS       10 /* Interval at which starting and leaving speakers are looked at. */
-#define REPORT_MIN_MS 200 /* A kubelet reports a change of a container within these bounds. */
-#define REPORT_MAX_MS 900
-#define NOT_READY_MS  40000 /* The default of --node-monitor-grace-period before Kubernetes 1.32. */
+/* Longest time that a speaker takes to exit, as in speaker/layer2/dataplane/membership.c. */
+constexpr int LEAVE_MS = 1200;
+constexpr int POLL_MS = 10; /* Interval at which starting and leaving speakers are looked at. */
+constexpr int REPORT_MIN_MS = 200; /* A kubelet reports a change of a container within these bounds. */
+constexpr int REPORT_MAX_MS = 900;
+constexpr int NOT_READY_MS = 40000; /* The default of --node-monitor-grace-period before Kubernetes 1.32. */
 
 static void wake_at(struct sim_failover *cluster, uint64_t at_ms)
 {

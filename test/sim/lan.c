@@ -8,7 +8,7 @@
 #include "speaker/layer2/failover/message.h"
 #include "test/sim/failover.h"
 
-#define NEIGHBORS 3 /* Number of nodes that a check for witnesses asks. */
+constexpr int NEIGHBORS = 3; /* Number of nodes that a check for witnesses asks. */
 
 struct frame {
         enum { PROBE, CLAIM, CHECK_REPLY, MESSAGE, DATAGRAM } type;

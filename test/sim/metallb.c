@@ -6,8 +6,8 @@
 
 #include "test/sim/internal.h"
 
-#define ANNOUNCEMENTS   5 /* MetalLB repeats an announcement for 5 s. */
-#define ANNOUNCEMENT_MS 1100
+constexpr int ANNOUNCEMENTS = 5; /* MetalLB repeats an announcement for 5 s. */
+constexpr int ANNOUNCEMENT_MS = 1100;
 
 /* MetalLB's speaker does nothing before it has read the API. */
 static bool is_running(const struct sim_failover *cluster, unsigned k)

@@ -3,14 +3,14 @@
  * given time, or does not move at all. Without these checks, a speaker that merely copied MetalLB would pass. */
 #include "test/sim/schedule.h"
 
-#define PROXY_MAX_MS   400 /* Longest silence of a speaker before a standby answers on its behalf. */
-#define HANDOVER_MS    500
-#define OFF_LAN_MS     3000
-#define FORWARDING_MS  9000
-#define SLOW_PROOF_MS  16000 /* The same, if that takes several bursts. */
-#define STALE_OWNER_MS 3000
-#define SPEAKER_START_MS \
-        1500 /* From the start of a speaker until it has resumed its IPs, with the exit of the old one. */
+constexpr int PROXY_MAX_MS = 400; /* Longest silence of a speaker before a standby answers on its behalf. */
+constexpr int HANDOVER_MS = 500;
+constexpr int OFF_LAN_MS = 3000;
+constexpr int FORWARDING_MS = 9000;
+constexpr int SLOW_PROOF_MS = 16000; /* The same, if that takes several bursts. */
+constexpr int STALE_OWNER_MS = 3000;
+/* From the start of a speaker until it has resumed its IPs, with the exit of the old one. */
+constexpr int SPEAKER_START_MS = 1500;
 
 /* True if the event hits the VIP's owner, and no other node. */
 static bool hits_only_owner(const struct schedule *r, unsigned vip)

@@ -38,8 +38,8 @@ struct expectation { /* Something that must have happened by due_ms, unless anot
         unsigned observer, subject, slot;
 };
 
-#define ACTIONS_MAX      32
-#define EXPECTATIONS_MAX 1024
+constexpr int ACTIONS_MAX = 32;
+constexpr int EXPECTATIONS_MAX = 1024;
 
 struct view { /* One member's view of another, according to its events. */
         uint32_t incarnation;
@@ -75,9 +75,9 @@ static void PRINTF_LIKE(2, 3) report_failure(struct schedule *r, const char *fmt
 
 /* ---- Invariants checked at every event ---- */
 
-#define LEAVE_EXIT_MS 4000 /* how long a member may keep running after it starts to leave */
-#define MERGE_MS      2500 /* time for a small cluster to merge after a partition heals */
-#define GRACE_MS      15000 /* after a fault ends, it may cause a death for this long */
+constexpr int LEAVE_EXIT_MS = 4000; /* how long a member may keep running after it starts to leave */
+constexpr int MERGE_MS = 2500; /* time for a small cluster to merge after a partition heals */
+constexpr int GRACE_MS = 15000; /* after a fault ends, it may cause a death for this long */
 
 static uint32_t highest_incarnation(struct sim *s, unsigned x)
 {

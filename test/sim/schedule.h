@@ -132,15 +132,15 @@ enum invariant {
         N_INVARIANTS
 };
 
-#define EVENTS_MAX 4
-#define FAULTS_MAX 64
-#define NO_PROMISE UINT64_MAX
+constexpr int EVENTS_MAX = 4;
+constexpr int FAULTS_MAX = 64;
+constexpr uint64_t NO_PROMISE = UINT64_MAX;
 
 struct outage { /* Sums of the time without service. */
         uint64_t cached_ms, new_ms; /* For the client with a cached address, and for new clients. */
 };
 
-#define MINUTE_SAMPLES 600
+constexpr int MINUTE_SAMPLES = 600;
 
 struct minute { /* The sums of a verdict, as they were at regular times in the last minute. */
         uint64_t n_samples;

@@ -2,7 +2,8 @@
 /* The ground truth of the failover simulator: what happens to a connection that reaches a node. */
 #include "test/sim/failover.h"
 
-#define FULL_ACCEPTS_ONE_IN 16 /* A full Pod accepts a SYN whenever another connection has just ended. */
+/* A full Pod accepts a SYN whenever another connection has just ended. */
+constexpr int FULL_ACCEPTS_ONE_IN = 16;
 
 unsigned sim_tested_service(const struct sim_failover *cluster, unsigned vip)
 {

@@ -13,14 +13,14 @@
 #include "speaker/layer2/memberlist/join.h"
 #include "speaker/layer2/memberlist/swim/swim.h"
 
-#define SIM_WHEEL                4096 /* maximum delay of a packet, in milliseconds */
-#define SIM_CUTS                 8
-#define SIM_FAST_PING_TARGETS    8 /* maximum fast ping targets per member */
-#define SIM_FAST_PING_MS         100 /* fast ping interval */
-#define SIM_FAST_PING_TIMEOUT_MS 100 /* fast ping ack timeout */
+constexpr int SIM_WHEEL = 4096; /* maximum delay of a packet, in milliseconds */
+constexpr int SIM_CUTS = 8;
+constexpr int SIM_FAST_PING_TARGETS = 8; /* maximum fast ping targets per member */
+constexpr int SIM_FAST_PING_MS = 100; /* fast ping interval */
+constexpr int SIM_FAST_PING_TIMEOUT_MS = 100; /* fast ping ack timeout */
 /* A join that has not connected by then counts as failed. A real kernel would retry the connection. */
-#define SIM_DIAL_MS 1000
-#define SIM_INBOX   4096 /* packets buffered for a paused process */
+constexpr int SIM_DIAL_MS = 1000;
+constexpr int SIM_INBOX = 4096; /* packets buffered for a paused process */
 
 struct sim;
 

@@ -5,7 +5,7 @@
 
 #include "test/sim/schedule.h"
 
-#define SMALL_MAX 40 /* A larger cluster has the default failover time, and Pods on all nodes. */
+constexpr int SMALL_MAX = 40; /* A larger cluster has the default failover time, and Pods on all nodes. */
 
 static uint32_t draw_failback_ms(struct schedule *r)
 {

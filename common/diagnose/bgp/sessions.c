@@ -6,7 +6,7 @@
 
 #include "common/diagnose/bgp/internal.h"
 
-#define FIRST_REPORT_S 20 /* A speaker that is older than this and has no report never writes one. */
+constexpr int FIRST_REPORT_S = 20; /* A speaker that is older than this and has no report never writes one. */
 
 bool diagnose_bgp_has_speaker(const struct model *m, size_t node)
 {

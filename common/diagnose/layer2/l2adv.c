@@ -11,8 +11,8 @@
 
 /* Maximum number of names in one list. The list must be limited because a Kubernetes name can have 253
  * bytes. */
-#define NAMES_MAX    8
-#define NAME_LEN_MAX 63
+constexpr int NAMES_MAX = 8;
+constexpr int NAME_LEN_MAX = 63;
 
 static const struct diagnose_l2adv_result not_checked = { .ok = true,
         .reason = PODS_SPEAKERS_DISABLED_REASON,

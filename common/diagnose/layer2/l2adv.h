@@ -35,7 +35,7 @@ struct diagnose_l2adv_input {
 struct diagnose_l2adv_input diagnose_l2adv_input_of(
         const struct snapshot *s, const struct announced_speakers *speakers);
 
-#define DIAGNOSE_L2ADV_TEXT_MAX 1024
+constexpr int DIAGNOSE_L2ADV_TEXT_MAX = 1024;
 
 struct diagnose_l2adv_result {
         bool ok;

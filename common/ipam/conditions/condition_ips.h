@@ -13,8 +13,8 @@
  * released reasons are too coarse to tell these cases apart. Only this module looks for them, and all other words may change. */
 #include "common/base/ip.h"
 
-#define CONDITION_IPS_TYPE     "metallb.io/IPAllocated"
-#define CONDITION_IPS_TEXT_MAX (2 * IP_TEXT_MAX + 8)
+#define CONDITION_IPS_TYPE "metallb.io/IPAllocated"
+constexpr int CONDITION_IPS_TEXT_MAX = 2 * IP_TEXT_MAX + 8;
 
 /* A message starts with one of these, and a list, if the Service has IPs. */
 #define CONDITION_IPS_ASSIGNED "Assigned IP "

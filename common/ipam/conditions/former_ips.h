@@ -14,9 +14,9 @@
 #include "common/base/buf.h"
 #include "common/base/ip.h"
 
-#define FORMER_IPS_REASON     "Remembered"
-#define FORMER_IPS_PER_FAMILY 4 /* One fewer while the Service has an IP of the family. */
-#define FORMER_IPS_RECENT_S   (24 * 3600) /* A loss counts as recent for this long. */
+#define FORMER_IPS_REASON "Remembered"
+constexpr int FORMER_IPS_PER_FAMILY = 4; /* One fewer while the Service has an IP of the family. */
+constexpr int FORMER_IPS_RECENT_S = 24 * 3600; /* A loss counts as recent for this long. */
 
 enum former_cause : uint8_t {
         FORMER_UNKNOWN, /* Format 1. */

@@ -11,7 +11,7 @@
 #include "common/base/fnv.h"
 #include "common/ipam/plan/internal.h"
 
-#define TEXT_MAX 1024
+constexpr int TEXT_MAX = 1024;
 
 const char *plan_format_message(struct arena *a, const char *fmt, ...)
 {

@@ -5,8 +5,8 @@
 #include "common/base/base.h"
 #include "common/base/err.h"
 
-#define KUBE_CONF_POD_DIR   "/var/run/secrets/kubernetes.io/serviceaccount"
-#define KUBE_CONF_FILES_MAX 1000 /* Maximum number of existing files in $KUBECONFIG. */
+#define KUBE_CONF_POD_DIR "/var/run/secrets/kubernetes.io/serviceaccount"
+constexpr int KUBE_CONF_FILES_MAX = 1000; /* Maximum number of existing files in $KUBECONFIG. */
 
 struct kube_conf { /* The struct owns all its strings. A setting that is not configured is nullptr. */
         char *server; /* URL such as "https://10.96.0.1:443", without a trailing slash. */

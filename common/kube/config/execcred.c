@@ -11,7 +11,7 @@
 
 #include "common/base/alloc.h"
 
-#define LIST_MAX 256 /* Maximum number of entries in args and in env. */
+constexpr int LIST_MAX = 256; /* Maximum number of entries in args and in env. */
 
 static int set_invalid(const struct kube_conf *conf, struct err *e, const char *message, const char *detail)
 {

@@ -17,9 +17,9 @@
 #include "common/kube/config/execcred.h"
 #include "common/kube/config/file.h"
 
-#define INFO_ENV     "KUBERNETES_EXEC_INFO"
-#define OUTPUT_MAX   (1u << 20)
-#define EXIT_POLL_MS 5
+#define INFO_ENV "KUBERNETES_EXEC_INFO"
+constexpr unsigned OUTPUT_MAX = 1 << 20;
+constexpr int EXIT_POLL_MS = 5;
 
 static void wipe(struct buf *b)
 {

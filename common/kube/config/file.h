@@ -7,7 +7,7 @@
 #include "common/base/base.h"
 #include "common/base/err.h"
 
-#define FILE_TEXT_MAX (1u << 20)
+constexpr unsigned FILE_TEXT_MAX = 1 << 20;
 
 struct file_stamp { /* File metadata that changes when the file is replaced or rewritten. */
         int64_t mtime_s, mtime_ns, size;

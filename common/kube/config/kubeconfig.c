@@ -17,7 +17,7 @@ struct kubeconfig_entry { /* A context, cluster or user entry, and the path of t
         const char *path;
 };
 
-#define N_STRING_FIELDS 16
+constexpr int N_STRING_FIELDS = 16;
 
 /* Fills @ret with pointers to all string fields of @c. */
 static void string_fields(struct kube_conf *c, char **ret[static N_STRING_FIELDS])

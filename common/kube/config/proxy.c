@@ -12,7 +12,7 @@
 #define SPACES     " \t\r\n\v\f"
 #define DIGITS     "0123456789"
 #define NAME_CHARS DIGITS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ-._"
-#define ENTRY_SIZE (PROXY_HOST_MAX + sizeof("[]:65535"))
+constexpr size_t ENTRY_SIZE = PROXY_HOST_MAX + sizeof("[]:65535");
 
 struct proxy_host {
         const char *name; /* Without brackets; not NUL-terminated. */

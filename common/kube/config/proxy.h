@@ -13,7 +13,7 @@
 #include "common/base/base.h"
 #include "common/base/err.h"
 
-#define PROXY_HOST_MAX 255 /* Longest host of a proxy URL or of a NO_PROXY entry. */
+constexpr int PROXY_HOST_MAX = 255; /* Longest host of a proxy URL or of a NO_PROXY entry. */
 
 struct proxy_query {
         const char *host; /* The server's name or IP address. An IPv6 address may be in brackets. */

@@ -10,7 +10,7 @@
 #include "speaker/bgp/bfd/neighbor.h"
 #include "speaker/bgp/bfd/session.h"
 
-#define LINGER_MS 1000
+constexpr int LINGER_MS = 1000;
 
 struct bfd_client {
         struct bfd_group *group;

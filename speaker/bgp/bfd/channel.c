@@ -10,8 +10,8 @@
 #include "speaker/bgp/net/socket_address.h"
 
 /* RFC 5881 section 4 */
-#define SOURCE_PORT_MIN 49152u
-#define SOURCE_PORTS    16384u
+constexpr unsigned SOURCE_PORT_MIN = 49152;
+constexpr unsigned SOURCE_PORTS = 16384;
 
 struct bfd_listener {
         struct bfd_endpoint at;

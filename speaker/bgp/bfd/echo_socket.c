@@ -18,8 +18,8 @@
 #include "common/runtime/read_file.h"
 #include "speaker/bgp/net/datagram.h"
 
-#define ECHO_PORT 3785
-#define DRAIN_MAX 64
+constexpr int ECHO_PORT = 3785;
+constexpr int DRAIN_MAX = 64;
 
 struct bfd_echo_packet {
         struct iphdr ip;

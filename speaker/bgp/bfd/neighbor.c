@@ -12,11 +12,11 @@
 #include "speaker/bgp/bfd/echo_socket.h"
 #include "speaker/bgp/bfd/problem.h"
 
-#define CHECK_MS 1000
+constexpr int CHECK_MS = 1000;
 /* Short enough to resume the session of a daemon that releases the port, if it had the default intervals. */
-#define PORT_RETRY_MS 200
+constexpr int PORT_RETRY_MS = 200;
 /* The last packet of a process cannot be repeated later, so it is sent several times. */
-#define LAST_PACKET_COPIES 3
+constexpr int LAST_PACKET_COPIES = 3;
 
 struct bfd_neighbor {
         uv_timer_t timer;

@@ -7,10 +7,10 @@
 
 #include "common/base/err.h"
 
-#define PROTOCOL_VERSION 1
-#define VERSION_SHIFT    5
-#define DIAG_MASK        0x1f
-#define STATE_SHIFT      6
+constexpr int PROTOCOL_VERSION = 1;
+constexpr int VERSION_SHIFT = 5;
+constexpr int DIAG_MASK = 0x1f;
+constexpr int STATE_SHIFT = 6;
 
 enum {
         FLAG_POLL = 0x20,

@@ -4,7 +4,7 @@
  * I/O, clock or logging. */
 #include "speaker/bgp/shared/bfd.h"
 
-#define BFD_PACKET_LEN 24
+constexpr int BFD_PACKET_LEN = 24;
 
 enum bfd_diag {
         BFD_DIAG_NONE = 0,

@@ -7,8 +7,9 @@
 
 #include "common/base/err.h"
 
-#define STARTUP_MS    10000 /* The time that a session may take to come up, besides its receive interval. */
-#define ECHO_ATTEMPTS 20
+/* The time that a session may take to come up, besides its receive interval. */
+constexpr int STARTUP_MS = 10000;
+constexpr int ECHO_ATTEMPTS = 20;
 
 #define SAY(out, ...) ((void)snprintf(out, BFD_PROBLEM_MAX, __VA_ARGS__))
 

@@ -2,12 +2,12 @@
 /* Implements session.h. */
 #include "speaker/bgp/bfd/session.h"
 
-#define US_PER_MS            1000u
-#define SLOW_INTERVAL_MS     1000u /* The minimum in every state but Up (section 6.8.3). */
-#define HANDOVER_INTERVAL_MS 300u
-#define HANDOVER_DETECT_MULT 255
+constexpr unsigned US_PER_MS = 1000;
+constexpr unsigned SLOW_INTERVAL_MS = 1000; /* The minimum in every state but Up (section 6.8.3). */
+constexpr unsigned HANDOVER_INTERVAL_MS = 300;
+constexpr int HANDOVER_DETECT_MULT = 255;
 /* A new session listens this much longer than its receive interval, because the router may be slower. */
-#define LISTEN_MS 3000
+constexpr int LISTEN_MS = 3000;
 
 static const struct bfd_packet no_remote = { .state = BFD_DOWN, .required_min_rx_us = 1 }; /* section 6.8.1 */
 

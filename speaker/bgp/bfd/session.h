@@ -12,7 +12,7 @@
 #include "common/base/rng.h"
 #include "speaker/bgp/bfd/packet.h"
 
-#define BFD_NEVER UINT64_MAX
+constexpr uint64_t BFD_NEVER = UINT64_MAX;
 
 struct bfd_intervals {
         uint32_t desired_min_tx_us, required_min_rx_us;

@@ -16,7 +16,7 @@
 #include "speaker/bgp/status/config_problems.h"
 #include "speaker/bgp/status/services.h"
 
-#define THREAD_RETRY_MS 5000
+constexpr int THREAD_RETRY_MS = 5000;
 
 struct bgp_announcer {
         struct bgp_options options;

@@ -5,7 +5,7 @@
 #include "common/bgp/config.h"
 #include "speaker/bgp/shared/attributes.h"
 
-#define BGP_MERGE_LARGE_WIDTH 3 /* The numbers in a large community. */
+constexpr int BGP_MERGE_LARGE_WIDTH = 3; /* The numbers in a large community. */
 
 struct bgp_merge { /* Must not be copied, because `attributes` points into it. */
         struct bgp_attributes attributes;

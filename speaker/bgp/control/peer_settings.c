@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#define METALLB_RESTART_TIME_S 120
+constexpr int METALLB_RESTART_TIME_S = 120;
 
 static enum bgp_restart restart_of(const struct bgppeer *p, const struct bgp_options *options)
 {

@@ -9,10 +9,10 @@
 #include "common/bgp/decide.h"
 #include "speaker/bgp/shared/attributes.h"
 
-#define BGP_PREFIXES_MAX 65536
+constexpr int BGP_PREFIXES_MAX = 65536;
 /* A prefix changes its weight only after the weight has been wrong for this long, because each change moves some
  * connections to another node. */
-#define BGP_PREFIXES_DAMPING_MS 5000
+constexpr int BGP_PREFIXES_DAMPING_MS = 5000;
 
 struct bgp_prefixes { /* Only prefixes.c writes the fields. */
         const struct bgpconf_node *node;

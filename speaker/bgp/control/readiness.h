@@ -5,9 +5,9 @@
  * because a router that is down must not block the update. rollout.h says when the speaker stays unready after it. Pure: no I/O, clock or logging. */
 #include "common/base/base.h"
 
-#define BGP_READINESS_WAIT_MS 20000
+constexpr int BGP_READINESS_WAIT_MS = 20000;
 /* Applies once some router has the routes, because a router that is down delays the update on every node. */
-#define BGP_READINESS_SHORT_WAIT_MS 10000
+constexpr int BGP_READINESS_SHORT_WAIT_MS = 10000;
 
 struct bgp_readiness {
         bool is_refused; /* RBAC denies a BGP resource, or its CRD is missing. */

@@ -9,7 +9,7 @@
 #include "speaker/net/rtnl_dump.h"
 
 /* IFA_F_SECONDARY has the value of IFA_F_TEMPORARY. */
-#define TRANSIENT_FLAGS (IFA_F_SECONDARY | IFA_F_DEPRECATED | IFA_F_TENTATIVE)
+constexpr int TRANSIENT_FLAGS = IFA_F_SECONDARY | IFA_F_DEPRECATED | IFA_F_TENTATIVE;
 
 struct host_addresses_reader {
         struct host_addresses *all;

@@ -8,7 +8,7 @@
 
 #include "common/base/crc32.h"
 
-#define LOOPBACK_IFINDEX 1
+constexpr int LOOPBACK_IFINDEX = 1;
 
 void host_addresses_fini(struct host_addresses *a)
 {

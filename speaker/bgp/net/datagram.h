@@ -4,7 +4,7 @@
  * from a neighbor (RFC 5082). Functions return -errno on failure. */
 #include "common/base/ip.h"
 
-#define DATAGRAM_TTL 255
+constexpr int DATAGRAM_TTL = 255;
 
 struct datagram {
         struct ip from;

@@ -7,7 +7,7 @@
 #include "common/base/alloc.h"
 
 /* A flood must not keep the loop from its timers. A receive buffer of the default size holds fewer. */
-#define DRAIN_MAX 512
+constexpr int DRAIN_MAX = 512;
 
 struct datagram_reader {
         uv_poll_t poll;

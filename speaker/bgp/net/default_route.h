@@ -4,7 +4,7 @@
  * because the kernel lists IPv6's default routes last. */
 #include "common/bgp/node_peer.h"
 
-#define DEFAULT_ROUTE_HOPS_MAX 64 /* Further next hops are left out. */
+constexpr int DEFAULT_ROUTE_HOPS_MAX = 64; /* Further next hops are left out. */
 
 /* The gateways with the lowest metric among those whose link works, in the kernel's order. */
 struct default_route {

@@ -9,8 +9,8 @@
 
 /* The pause after a read is at least this many times as long as the read, so that a node with a full BGP table spends
  * little time on it. */
-#define PAUSE_FACTOR        50
-#define REPLACE_INTERVAL_MS 250 /* Between the reads that confirm a new gateway. */
+constexpr int PAUSE_FACTOR = 50;
+constexpr int REPLACE_INTERVAL_MS = 250; /* Between the reads that confirm a new gateway. */
 
 static bool has_hop(const struct default_route *route, const struct bgpconf_gateway *gateway)
 {

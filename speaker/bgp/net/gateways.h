@@ -4,8 +4,8 @@
  * for GATEWAYS_REPLACE_MS, because netplan and DHCP clients remove a route and add it again. */
 #include "speaker/bgp/net/default_route.h"
 
-#define GATEWAYS_INTERVAL_MS 2000
-#define GATEWAYS_REPLACE_MS  3000
+constexpr int GATEWAYS_INTERVAL_MS = 2000;
+constexpr int GATEWAYS_REPLACE_MS = 3000;
 
 struct gateways_family {
         bool is_used, has_failed;

@@ -5,10 +5,10 @@
 #include <netinet/icmp6.h>
 #include <string.h>
 
-#define HEADER_LEN      sizeof(struct nd_router_advert)
-#define SETTINGS_AT     4 /* The hop limit, flags and times follow the type, code and checksum. */
-#define OPTION_UNIT     8u
-#define ROUTER_FRESH_MS 30000
+constexpr size_t HEADER_LEN = sizeof(struct nd_router_advert);
+constexpr int SETTINGS_AT = 4; /* The hop limit, flags and times follow the type, code and checksum. */
+constexpr unsigned OPTION_UNIT = 8;
+constexpr int ROUTER_FRESH_MS = 30000;
 
 size_t router_advert_build(uint8_t out[static ROUTER_ADVERT_MAX], const uint8_t *mac)
 {

@@ -5,7 +5,7 @@
  * logging. */
 #include "speaker/bgp/net/datagram.h"
 
-#define ROUTER_ADVERT_MAX 24
+constexpr int ROUTER_ADVERT_MAX = 24;
 
 struct router_choice {
         struct ip ip; /* IP_NONE until a router has been heard. */

@@ -16,13 +16,13 @@
 #include "speaker/bgp/net/datagram_reader.h"
 #include "speaker/bgp/net/router_advert.h"
 
-#define TICK_MS      1000
-#define ADVERTISE_MS 10000 /* FRR's interval on the link of an unnumbered peer */
-#define PATIENCE_MS  12000 /* Enough for a router that ignores solicitations. */
+constexpr int TICK_MS = 1000;
+constexpr int ADVERTISE_MS = 10000; /* FRR's interval on the link of an unnumbered peer */
+constexpr int PATIENCE_MS = 12000; /* Enough for a router that ignores solicitations. */
 /* RFC 4861 section 10 */
-#define MIN_DELAY_BETWEEN_RAS_MS     3000
-#define RTR_SOLICITATION_INTERVAL_MS 4000
-#define MAX_RTR_SOLICITATIONS        3
+constexpr int MIN_DELAY_BETWEEN_RAS_MS = 3000;
+constexpr int RTR_SOLICITATION_INTERVAL_MS = 4000;
+constexpr int MAX_RTR_SOLICITATIONS = 3;
 
 struct router_discovery {
         uv_timer_t timer;

@@ -7,8 +7,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#define ERROR_WAIT_MS 330000 /* After an error, BIRD turns a neighbor away for up to 300 s. */
-#define ICMP_GAP_MS   20000 /* Routers limit the rate of ICMP errors, so some attempts get none. */
+constexpr int ERROR_WAIT_MS = 330000; /* After an error, BIRD turns a neighbor away for up to 300 s. */
+constexpr int ICMP_GAP_MS = 20000; /* Routers limit the rate of ICMP errors, so some attempts get none. */
 
 #define OTHER_DAEMON_FIX "set sourceAddress to another address of the node, or peer with another router"
 

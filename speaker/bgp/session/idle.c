@@ -2,18 +2,18 @@
 /* Ends a session's connection, records why, and schedules the next attempt. Pure: no I/O, clock or logging. */
 #include "speaker/bgp/session/internal.h"
 
-#define RETRY_FIRST_MS         250
-#define RETRY_MAX_MS           3000
-#define RETRY_MAX_SHUT_DOWN_MS 30000
+constexpr int RETRY_FIRST_MS = 250;
+constexpr int RETRY_MAX_MS = 3000;
+constexpr int RETRY_MAX_SHUT_DOWN_MS = 30000;
 /* A token bucket limits the connections that open: five at once, and 29 in any minute. */
-#define CONNECTION_COST_MS   2500
-#define CONNECTION_CREDIT_MS 10000
+constexpr int CONNECTION_COST_MS = 2500;
+constexpr int CONNECTION_CREDIT_MS = 10000;
 /* A session that ends sooner keeps its backoff, so that a router that rejects an UPDATE is not flooded. */
-#define STABLE_MS 10000
+constexpr int STABLE_MS = 10000;
 /* Routers refuse connections for a moment after a reset, and an attempt in that time would cost a whole connectTime. */
-#define ROUTER_RESET_MS          3000u
-#define OTHER_DAEMON_PAUSE_MS    30000
-#define OTHER_DAEMON_EVIDENCE_MS 30000
+constexpr unsigned ROUTER_RESET_MS = 3000;
+constexpr int OTHER_DAEMON_PAUSE_MS = 30000;
+constexpr int OTHER_DAEMON_EVIDENCE_MS = 30000;
 
 void bgp_session_count_connection(struct bgp_session *s, uint64_t now)
 {

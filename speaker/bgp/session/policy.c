@@ -2,14 +2,14 @@
 /* What follows from a peer's settings. Pure: no I/O, clock or logging. */
 #include "speaker/bgp/session/policy.h"
 
-#define FRR_LOCAL_PREF 100
+constexpr int FRR_LOCAL_PREF = 100;
 /* MetalLB's hold times. A shorter one is no safe default: after it has expired, BIRD refuses the node for a minute. */
-#define NATIVE_HOLD_TIME_S 90
-#define FRR_HOLD_TIME_S    180
-#define RTO_MAX_LOWEST_MS  1000u /* The range that Linux accepts. */
-#define RTO_MAX_HIGHEST_MS 120000u
-#define RTOS_PER_HOLD_TIME 9
-#define LOSS_TO_SURVIVE_MS 5000u
+constexpr int NATIVE_HOLD_TIME_S = 90;
+constexpr int FRR_HOLD_TIME_S = 180;
+constexpr unsigned RTO_MAX_LOWEST_MS = 1000; /* The range that Linux accepts. */
+constexpr unsigned RTO_MAX_HIGHEST_MS = 120000;
+constexpr int RTOS_PER_HOLD_TIME = 9;
+constexpr unsigned LOSS_TO_SURVIVE_MS = 5000;
 
 bool bgp_policy_is_unnumbered(const struct bgp_settings *s)
 {

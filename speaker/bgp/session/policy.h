@@ -52,7 +52,7 @@ struct bgp_open bgp_policy_open(
         const struct bgp_settings *s, const struct bgp_link *link, const struct bgp_history *history);
 struct bgp_negotiated bgp_policy_negotiate(const struct bgp_open *sent, const struct bgp_open *received);
 
-#define BGP_KEEPALIVE_MIN_MS 1000u /* RFC 4271 section 4.4 */
+constexpr unsigned BGP_KEEPALIVE_MIN_MS = 1000; /* RFC 4271 section 4.4 */
 
 /* A time of 0 turns the timer off. */
 uint32_t bgp_policy_hold_ms(const struct bgp_settings *s, const struct bgp_negotiated *n);

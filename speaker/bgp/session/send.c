@@ -2,7 +2,8 @@
 /* Produces a session's messages at the moment when the connection can take them. Pure: no I/O, clock or logging. */
 #include "speaker/bgp/session/internal.h"
 
-#define OUTPUT_BATCH 32768 /* Limits the work of one call, and what a KEEPALIVE or a Cease has to wait for. */
+/* Limits the work of one call, and what a KEEPALIVE or a Cease has to wait for. */
+constexpr int OUTPUT_BATCH = 32768;
 
 void bgp_message_counts_add(struct bgp_message_counts *counts, enum bgp_message_type type)
 {

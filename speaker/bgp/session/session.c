@@ -6,10 +6,10 @@
 #include "common/base/alloc.h"
 #include "speaker/bgp/session/internal.h"
 
-#define POSTPONE_MS 250
+constexpr int POSTPONE_MS = 250;
 /* Long enough for three SYNs and for ARP to give up. A new attempt then comes sooner than TCP's later SYNs. */
-#define CONNECT_TIMEOUT_MS 5000
-#define OPEN_TIMEOUT_MS    10000
+constexpr int CONNECT_TIMEOUT_MS = 5000;
+constexpr int OPEN_TIMEOUT_MS = 10000;
 
 struct bgp_session *bgp_session_new(const struct bgp_settings *settings, uint64_t seed)
 {

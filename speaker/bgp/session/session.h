@@ -13,7 +13,7 @@
  * No event of the router or of BFD shortens a pause between attempts, and at most 29 connections open in a minute. */
 #include "speaker/bgp/session/failure.h"
 
-#define BGP_SESSION_NEVER UINT64_MAX
+constexpr uint64_t BGP_SESSION_NEVER = UINT64_MAX;
 
 struct bgp_session;
 

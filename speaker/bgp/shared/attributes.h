@@ -4,8 +4,8 @@
 #include "common/base/base.h"
 
 /* With both lists full, an UPDATE of 4,096 bytes still has room for prefixes. */
-#define BGP_ATTRIBUTES_COMMUNITIES_MAX       255
-#define BGP_ATTRIBUTES_LARGE_COMMUNITIES_MAX 200
+constexpr int BGP_ATTRIBUTES_COMMUNITIES_MAX = 255;
+constexpr int BGP_ATTRIBUTES_LARGE_COMMUNITIES_MAX = 200;
 
 struct bgp_attributes { /* Both lists are borrowed, sorted, without duplicates, and in host byte order. */
         uint32_t local_pref; /* 0 selects the mode's default. */

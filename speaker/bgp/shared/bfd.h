@@ -27,7 +27,7 @@ struct bfd_counters {
         uint64_t zebra_notifications; /* FRR's name for the changes of state that BFD has reported to BGP. */
 };
 
-#define BFD_PROBLEM_MAX 256
+constexpr int BFD_PROBLEM_MAX = 256;
 
 struct bfd_status {
         enum bfd_state state;

@@ -5,8 +5,8 @@
 #include "common/base/ip.h"
 #include "speaker/bgp/shared/bfd.h"
 
-#define BGP_SETTINGS_DEVICE_SIZE  16 /* IFNAMSIZ */
-#define BGP_SETTINGS_PASSWORD_MAX 80 /* The longest TCP MD5 key that Linux accepts, in bytes. */
+constexpr int BGP_SETTINGS_DEVICE_SIZE = 16; /* IFNAMSIZ */
+constexpr int BGP_SETTINGS_PASSWORD_MAX = 80; /* The longest TCP MD5 key that Linux accepts, in bytes. */
 
 enum bgp_remote_as {
         BGP_REMOTE_AS_FIXED, /* The router must have peer_asn. */

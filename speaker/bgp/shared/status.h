@@ -5,7 +5,7 @@
 #include "common/base/ip.h"
 #include "speaker/bgp/shared/bfd.h"
 
-#define BGP_FAILURE_TEXT_SIZE 400
+constexpr int BGP_FAILURE_TEXT_SIZE = 400;
 
 enum bgp_afi {
         BGP_AFI_IPV4 = 1,

@@ -6,7 +6,7 @@
 
 #include "common/runtime/log.h"
 
-#define LISTED_MAX 64
+constexpr int LISTED_MAX = 64;
 
 static bool is_new(const char *now, const char *before)
 {

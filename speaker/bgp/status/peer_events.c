@@ -5,7 +5,7 @@
 #include "common/base/fnv.h"
 #include "common/runtime/log.h"
 
-#define EXCUSED_FAILURES 2
+constexpr int EXCUSED_FAILURES = 2;
 
 struct bgp_peer_subject { /* What the messages are about. */
         const char *node, *name, *address;

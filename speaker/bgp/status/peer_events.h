@@ -5,7 +5,7 @@
 #include "speaker/bgp/status/peer_state.h"
 #include "speaker/status/announcements.h"
 
-#define BGP_PEER_EVENTS_CAUSES 4 /* A failing session may alternate between a few causes. */
+constexpr int BGP_PEER_EVENTS_CAUSES = 4; /* A failing session may alternate between a few causes. */
 
 struct bgp_peer_events { /* What has been reported, with hashes for texts. Initialize to zero. */
         uint64_t causes[BGP_PEER_EVENTS_CAUSES];

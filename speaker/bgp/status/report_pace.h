@@ -5,10 +5,10 @@
  * logging. */
 #include "common/report/nodereport_bgp.h"
 
-#define BGP_REPORT_SETTLE_MS    3000
-#define BGP_REPORT_MAX_DELAY_MS 60000 /* For counts that never settle. */
-#define BGP_REPORT_INTERVAL_MS \
-        10000 /* The least time between two reports that differ only in their counts. */
+constexpr int BGP_REPORT_SETTLE_MS = 3000;
+constexpr int BGP_REPORT_MAX_DELAY_MS = 60000; /* For counts that never settle. */
+/* The least time between two reports that differ only in their counts. */
+constexpr int BGP_REPORT_INTERVAL_MS = 10000;
 
 struct bgp_report_pace { /* Initialize to zero. */
         uint64_t facts, counts; /* Hashes of the last report that was offered. */

@@ -8,8 +8,8 @@
 #include "common/base/alloc.h"
 #include "common/runtime/log.h"
 
-#define PROTOCOL             "bgp"
-#define LEFTOVERS_TIMEOUT_MS 60000
+#define PROTOCOL "bgp"
+constexpr int LEFTOVERS_TIMEOUT_MS = 60000;
 
 /* ---- ServiceBGPStatus ---- */
 

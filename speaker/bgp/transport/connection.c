@@ -9,10 +9,10 @@
 #include "common/base/alloc.h"
 #include "speaker/bgp/transport/tcp.h"
 
-#define READ_SIZE      32768
-#define LINGER_STEP_MS 250
-#define LINGER_MS      10000
-#define EXIT_LINGER_MS 1000
+constexpr int READ_SIZE = 32768;
+constexpr int LINGER_STEP_MS = 250;
+constexpr int LINGER_MS = 10000;
+constexpr int EXIT_LINGER_MS = 1000;
 
 enum bgp_connection_phase { CONNECTING, OPEN, BROKEN, LINGERING };
 

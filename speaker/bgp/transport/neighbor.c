@@ -16,8 +16,8 @@
 #include "speaker/bgp/transport/other_daemon.h"
 #include "speaker/bgp/transport/tcp.h"
 
-#define PERIOD_MS        1000
-#define LINK_INTERVAL_MS 5000
+constexpr int PERIOD_MS = 1000;
+constexpr int LINK_INTERVAL_MS = 5000;
 
 struct bgp_neighbor {
         struct bgp_context *context;

@@ -6,11 +6,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define BGP_PORT          179
-#define ESTABLISHED       "01"
-#define WORD_DIGITS       8
-#define PAUSE_IF_FOUND_MS 1000
-#define PAUSE_MS          10000
+constexpr int BGP_PORT = 179;
+#define ESTABLISHED "01"
+constexpr int WORD_DIGITS = 8;
+constexpr int PAUSE_IF_FOUND_MS = 1000;
+constexpr int PAUSE_MS = 10000;
 
 /* The kernel prints each 32 bits of an address as a hexadecimal number in host byte order. */
 static bool is_address(const char *text, const struct ip *ip)

@@ -6,7 +6,7 @@
 
 #include "common/base/alloc.h"
 
-#define NO_USER SIZE_MAX
+constexpr size_t NO_USER = SIZE_MAX;
 
 static struct bgp_shared_session *find_sharable(
         const struct bgp_sharing *all, const struct bgp_settings *settings)

@@ -11,8 +11,9 @@
 
 #include "speaker/bgp/net/socket_address.h"
 
-#define NETWORK_CONTROL 0xc0 /* The traffic class CS6 (RFC 4594). */
-#define GIVE_UP_MS      924600 /* When Linux ends a connection by default whose data is not acknowledged. */
+constexpr int NETWORK_CONTROL = 0xc0; /* The traffic class CS6 (RFC 4594). */
+/* When Linux ends a connection by default whose data is not acknowledged. */
+constexpr int GIVE_UP_MS = 924600;
 
 #ifndef TCP_RTO_MAX_MS
 #define TCP_RTO_MAX_MS 44

@@ -5,8 +5,8 @@
 #include "common/base/alloc.h"
 #include "speaker/bgp/transport/thread_internal.h"
 
-#define HEARTBEAT_MS          5000
-#define MISSED_HEARTBEATS_MAX 6
+constexpr int HEARTBEAT_MS = 5000;
+constexpr int MISSED_HEARTBEATS_MAX = 6;
 
 /* ---- changes ---- */
 

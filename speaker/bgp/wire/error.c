@@ -6,7 +6,7 @@
 
 #include "common/base/err.h"
 
-#define COMMUNICATION_MAX 128 /* The limit of routers that follow the older RFC 8203. */
+constexpr int COMMUNICATION_MAX = 128; /* The limit of routers that follow the older RFC 8203. */
 
 /* Indexed by code and subcode. Subcode 0 has the name of the code. */
 static const char *const names[][12] = {

@@ -9,10 +9,10 @@
 #include "speaker/bgp/wire/error.h"
 #include "speaker/bgp/wire/octets.h"
 
-#define BGP_HEADER_LEN   19
-#define BGP_MESSAGE_MAX  4096
-#define BGP_SAFI_UNICAST 1
-#define BGP_AS_TRANS     23456
+constexpr int BGP_HEADER_LEN = 19;
+constexpr int BGP_MESSAGE_MAX = 4096;
+constexpr int BGP_SAFI_UNICAST = 1;
+constexpr int BGP_AS_TRANS = 23456;
 
 enum bgp_message_type { BGP_OPEN = 1, BGP_UPDATE, BGP_NOTIFICATION, BGP_KEEPALIVE, BGP_ROUTE_REFRESH };
 

@@ -2,12 +2,12 @@
 /* Encodes and decodes the OPEN message. Pure: no I/O, clock or logging. */
 #include "speaker/bgp/wire/open.h"
 
-#define BGP_VERSION            4
-#define PARAMETER_CAPABILITIES 2
-#define PARAMETER_EXTENDED     255 /* RFC 9072 */
-#define RESTART_STATE          0x8000
-#define RESTART_TIME_MASK      0x0fff
-#define FORWARDING_STATE       0x80
+constexpr int BGP_VERSION = 4;
+constexpr int PARAMETER_CAPABILITIES = 2;
+constexpr int PARAMETER_EXTENDED = 255; /* RFC 9072 */
+constexpr int RESTART_STATE = 0x8000;
+constexpr int RESTART_TIME_MASK = 0x0fff;
+constexpr int FORWARDING_STATE = 0x80;
 
 enum {
         CAPABILITY_MULTIPROTOCOL = 1,

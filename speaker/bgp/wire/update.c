@@ -4,20 +4,20 @@
 
 #include <string.h>
 
-#define ORIGIN_IGP  0
-#define AS_SEQUENCE 2
+constexpr int ORIGIN_IGP = 0;
+constexpr int AS_SEQUENCE = 2;
 /* The transitive type, because FRR 10 ignores the other. */
-#define LINK_BANDWIDTH 0x0004
+constexpr int LINK_BANDWIDTH = 0x0004;
 /* 1 Mbit/s in bytes per second. Only the ratio between the nodes matters. */
-#define BANDWIDTH_PER_WEIGHT 125000.0f
+constexpr float BANDWIDTH_PER_WEIGHT = 125000.0f;
 /* A route of last resort must lose against that of a standby site too. Over eBGP it therefore has more prepends than
  * asPathPrepend allows, and RFC 8326's community. Over iBGP it has the lowest LOCAL_PREF, and a MED because that
  * LOCAL_PREF is the default in native mode. */
-#define LAST_RESORT_PREPENDS 11
-#define LAST_RESORT_MED      1000
-#define GRACEFUL_SHUTDOWN    0xffff0000u
+constexpr int LAST_RESORT_PREPENDS = 11;
+constexpr int LAST_RESORT_MED = 1000;
+constexpr unsigned GRACEFUL_SHUTDOWN = 0xffff0000u;
 /* The header, both length fields, and an MP_REACH_NLRI with two next hops and no prefix. */
-#define OVERHEAD_MAX (BGP_HEADER_LEN + 4 + 41)
+constexpr int OVERHEAD_MAX = BGP_HEADER_LEN + 4 + 41;
 
 enum { OPTIONAL = 0x80, TRANSITIVE = 0x40, EXTENDED_LENGTH = 0x10 };
 

@@ -13,7 +13,7 @@
 #define CHECK_PATH "/livez?exclude=etcd"
 /* The last part of the timeout runs as a second timer period. If this process was stalled, the loop then reads
  * a response that has already arrived before the check fails. */
-#define LAST_READ_MS 100
+constexpr int LAST_READ_MS = 100;
 
 struct api_check {
         struct kube *kube;

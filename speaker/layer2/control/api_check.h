@@ -7,7 +7,7 @@
  * request, so the API client keeps its connection and its server. */
 #include "common/kube/kube.h"
 
-#define API_CHECK_TIMEOUT_MS 1000
+constexpr int API_CHECK_TIMEOUT_MS = 1000;
 
 struct api_check;
 

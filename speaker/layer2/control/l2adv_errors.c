@@ -9,7 +9,8 @@
 #include "common/diagnose/layer2/l2adv.h"
 #include "common/runtime/log.h"
 
-#define CHECKED_L2ADVS_MAX 1024 /* Maximum number of L2Advertisements that are checked against the pools. */
+/* Maximum number of L2Advertisements that are checked against the pools. */
+constexpr int CHECKED_L2ADVS_MAX = 1024;
 
 static const char *error_of(const struct object *o)
 {

@@ -13,7 +13,7 @@
 #include "speaker/layer2/control/peers.h"
 
 /* The list also has the addresses of this many Nodes with a speaker, which unmask a proxy. */
-#define NODE_ADDRESSES_SPEAKERS 3
+constexpr int NODE_ADDRESSES_SPEAKERS = 3;
 
 struct node_addresses { /* Zero-initialize the fields that the caller does not set. */
         /* Receives each list that differs from the previous one. */

@@ -12,7 +12,7 @@
 #include "speaker/layer2/control/watch_targets.h"
 #include "speaker/layer2/failover/failover.h"
 
-#define SILENT_ROUNDS 4
+constexpr int SILENT_ROUNDS = 4;
 
 struct node_watch_target {
         struct object *node; /* A reference to the Node. */

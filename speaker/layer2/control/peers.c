@@ -11,7 +11,7 @@
 #include "common/runtime/closer.h"
 #include "speaker/control/pod_proof.h"
 
-#define DEBOUNCE_MS 20 /* Changes within this time are reported in one callback. */
+constexpr int DEBOUNCE_MS = 20; /* Changes within this time are reported in one callback. */
 
 struct peers {
         struct peers_conf conf;

@@ -11,11 +11,11 @@
 #include "common/base/alloc.h"
 #include "common/base/crc32.h"
 
-#define MAGIC      "metallb-speaker-announces "
-#define VERSION_1  "1\n"
-#define END        "end "
-#define IFNAME_MAX 15 /* Longest interface name: IFNAMSIZ minus the terminator. */
-#define SUM_DIGITS 8
+#define MAGIC     "metallb-speaker-announces "
+#define VERSION_1 "1\n"
+#define END       "end "
+constexpr int IFNAME_MAX = 15; /* Longest interface name: IFNAMSIZ minus the terminator. */
+constexpr int SUM_DIGITS = 8;
 
 struct state_file_span {
         const char *p;

@@ -18,7 +18,7 @@
 #include "common/base/ip.h"
 
 /* Enough for about 60,000 VIPs. A larger file is neither written nor read. */
-#define STATE_FILE_BYTES_MAX (4u << 20)
+constexpr unsigned STATE_FILE_BYTES_MAX = 4 << 20;
 
 struct state_file_vip {
         struct ip ip;

@@ -19,8 +19,8 @@
 #include "speaker/layer2/view/l2view.h"
 #include "speaker/status/announcements.h"
 
-#define WARM_START_WAIT_MS 2000
-#define WARM_START_SAVE_MS 2000
+constexpr int WARM_START_WAIT_MS = 2000;
+constexpr int WARM_START_SAVE_MS = 2000;
 
 struct warm_start;
 

@@ -6,7 +6,7 @@
  * rack. Each node, with or without a speaker, is watched by the two nearest speakers before it. */
 #include "common/api/node.h"
 
-#define WATCH_TARGETS_WATCHERS 2
+constexpr int WATCH_TARGETS_WATCHERS = 2;
 
 struct watch_candidate {
         const struct node *node;

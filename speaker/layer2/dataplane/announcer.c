@@ -9,8 +9,9 @@
 #include "speaker/layer2/net/arp.h"
 #include "speaker/layer2/net/ndp.h"
 
-#define ANNOUNCE_BATCH 32 /* Maximum number of announcements sent before the loop polls the sockets again. */
-#define FRAME_MAX      MAX(ARP_FRAME_LEN, NDP_FRAME_LEN)
+/* Maximum number of announcements sent before the loop polls the sockets again. */
+constexpr int ANNOUNCE_BATCH = 32;
+constexpr int FRAME_MAX = MAX(ARP_FRAME_LEN, NDP_FRAME_LEN);
 
 /* ---- the schedule ---- */
 

@@ -7,7 +7,7 @@
 
 #include "common/base/alloc.h"
 
-#define WARN_REPEAT_MS 60000
+constexpr int WARN_REPEAT_MS = 60000;
 
 void events_fini(struct dataplane_events *e)
 {

@@ -7,8 +7,8 @@
 #include "common/runtime/timer.h"
 
 /* Probes wait at most this long for packet sockets that are opening, on which replies would be missed. */
-#define SOCKET_WAIT_MS   1000
-#define LEAVE_TIMEOUT_MS 1200 /* Slightly longer than the one second allowed for a handover. */
+constexpr int SOCKET_WAIT_MS = 1000;
+constexpr int LEAVE_TIMEOUT_MS = 1200; /* Slightly longer than the one second allowed for a handover. */
 
 /* ---- decisions of the state machine ---- */
 

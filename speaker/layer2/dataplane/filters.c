@@ -6,7 +6,8 @@
 
 #include "common/runtime/timer.h"
 
-#define FILTERS_PER_BATCH 8 /* Number of BPF programs attached in one batch. Each takes about 0.2 ms. */
+/* Number of BPF programs attached in one batch. Each takes about 0.2 ms. */
+constexpr int FILTERS_PER_BATCH = 8;
 
 static bool has_many_sockets(const struct dataplane_ifaces *t)
 {

@@ -8,9 +8,10 @@
 #include "common/base/array.h"
 #include "speaker/layer2/net/ndp.h"
 
-#define NETLINK_DELAY_MS 1000 /* Netlink is expected to report an interface change within this time. */
+/* Netlink is expected to report an interface change within this time. */
+constexpr int NETLINK_DELAY_MS = 1000;
 /* This many candidates of a VIP join its group in advance, so that they can take over at once. */
-#define EARLY_CANDIDATES 2
+constexpr int EARLY_CANDIDATES = 2;
 
 static void on_result(void *ctx, size_t n_failed, int code)
 {

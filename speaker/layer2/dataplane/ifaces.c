@@ -11,9 +11,9 @@
 #include "speaker/layer2/net/eth.h"
 
 /* An interface with a smaller MTU has no IPv6 and no multicast groups (RFC 8200 section 5). */
-#define MTU_MIN 1280
+constexpr int MTU_MIN = 1280;
 
-#define MAIN_IFACES_MAX 8
+constexpr int MAIN_IFACES_MAX = 8;
 
 /* ---- interfaces that share a LAN ---- */
 

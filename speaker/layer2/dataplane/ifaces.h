@@ -20,7 +20,7 @@
 #include "speaker/layer2/net/segment.h"
 #include "speaker/layer2/net/senders.h"
 
-#define IFACES_ROUTES_MAX 64 /* In further subnets, the route does not count. */
+constexpr int IFACES_ROUTES_MAX = 64; /* In further subnets, the route does not count. */
 
 struct dataplane_filter { /* The packet filter of one address family. */
         unsigned gen; /* Changes with the program. */

@@ -7,10 +7,10 @@
  * a speaker waits, its VIPs may be unanswered. So it waits only on proof that another speaker is about to join. */
 #include "common/base/base.h"
 
-#define JOIN_WAIT_MAX_MS        5000 /* Nothing delays the elections for longer. */
-#define JOIN_WAIT_COLD_START_MS 3000 /* The longest wait for speakers that are starting. */
+constexpr int JOIN_WAIT_MAX_MS = 5000; /* Nothing delays the elections for longer. */
+constexpr int JOIN_WAIT_COLD_START_MS = 3000; /* The longest wait for speakers that are starting. */
 /* A running speaker's kernel accepts a connection within this time. A node that is down never responds. */
-#define JOIN_WAIT_CONNECT_MS 300
+constexpr int JOIN_WAIT_CONNECT_MS = 300;
 
 struct join_wait_facts {
         uint64_t age_ms; /* The time since the join started. */

@@ -8,9 +8,10 @@
 #include "common/base/alloc.h"
 #include "speaker/layer2/net/neigh.h"
 
-#define NEIGH_MS      5000
-#define NEIGH_SOON_MS 1000 /* Lookup interval while the MAC address of some legacy speaker is unknown. */
-#define NEIGH_MACS    4 /* Maximum number of MAC addresses stored per legacy speaker. */
+constexpr int NEIGH_MS = 5000;
+/* Lookup interval while the MAC address of some legacy speaker is unknown. */
+constexpr int NEIGH_SOON_MS = 1000;
+constexpr int NEIGH_MACS = 4; /* Maximum number of MAC addresses stored per legacy speaker. */
 
 struct legacy_peer {
         struct ip ip;

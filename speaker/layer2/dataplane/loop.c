@@ -6,10 +6,10 @@
 
 #include "common/base/alloc.h"
 
-#define HOUSEKEEPING_MS              10000
-#define DEFAULT_REFRESH_MS           30000
-#define DEFAULT_FRAMES_PER_S         500
-#define DEFAULT_SENDER_REPLIES_PER_S 10000
+constexpr int HOUSEKEEPING_MS = 10000;
+constexpr int DEFAULT_REFRESH_MS = 30000;
+constexpr int DEFAULT_FRAMES_PER_S = 500;
+constexpr int DEFAULT_SENDER_REPLIES_PER_S = 10000;
 
 static bool on_own_thread(const struct dataplane_loop *l)
 {

@@ -3,8 +3,8 @@
 #include "speaker/layer2/dataplane/checks.h"
 #include "speaker/layer2/net/neigh.h"
 
-#define SEND_INTERVAL_MS 10
-#define NEIGH_MS         1000 /* Shortest interval between reads of the kernel's neighbor table. */
+constexpr int SEND_INTERVAL_MS = 10;
+constexpr int NEIGH_MS = 1000; /* Shortest interval between reads of the kernel's neighbor table. */
 
 static const struct linktab_link *get_link(void *ctx, unsigned ifindex)
 {

@@ -9,7 +9,7 @@
 
 /* Maximum number of blocked VIPs in a snapshot. A VIP is blocked if this node would own it, but another host
  * answers for it. */
-#define BLOCKED_MAX 256
+constexpr int BLOCKED_MAX = 256;
 
 void node_status_report(struct node_status *ns, bool joined, bool leaving)
 {

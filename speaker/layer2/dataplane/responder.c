@@ -13,10 +13,10 @@
 #include "speaker/layer2/net/eth.h"
 #include "speaker/layer2/net/ndp.h"
 
-#define FRAME_MAX MAX(ARP_FRAME_LEN, NDP_FRAME_LEN)
+constexpr int FRAME_MAX = MAX(ARP_FRAME_LEN, NDP_FRAME_LEN);
 /* A held request waits for one to two of these intervals, so the loop reads the other sockets at least once. */
-#define HOLD_MS 20
-#define HELD    UINT_MAX /* A result of drop_reason(): the request is decided later. */
+constexpr int HOLD_MS = 20;
+constexpr unsigned HELD = UINT_MAX; /* A result of drop_reason(): the request is decided later. */
 
 /* Returns the local interface that sent a frame which arrived on @iface, or nullptr if that is ambiguous.
  * VLAN interfaces share their parent's MAC address. Among several interfaces with the same MAC address, the

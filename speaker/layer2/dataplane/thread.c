@@ -13,12 +13,12 @@
 #include "speaker/layer2/net/exclude_file.h"
 
 /* Interval at which the thread pool checks the exclusion file for changes. */
-#define EXCLUDE_POLL_MS      2000
-#define DEFAULT_HEARTBEAT_MS 5000
+constexpr int EXCLUDE_POLL_MS = 2000;
+constexpr int DEFAULT_HEARTBEAT_MS = 5000;
 /* Number of consecutive missed heartbeats after which the dataplane thread counts as hung. A heartbeat is
  * missed if the thread has not woken up since the previous one. While links change on a busy node, the kernel
  * may block the thread for seconds. */
-#define MISSED_HEARTBEATS_MAX 6
+constexpr int MISSED_HEARTBEATS_MAX = 6;
 
 static void batch_fini(struct dataplane_event_batch *b)
 {

@@ -80,7 +80,7 @@ static inline enum node_meta_spread dataplane_members_spread(const struct datapl
         return MIN(own, limit);
 }
 
-#define DATAPLANE_STATUS_MAX 64 /* Longer lists in the node status are truncated. */
+constexpr int DATAPLANE_STATUS_MAX = 64; /* Longer lists in the node status are truncated. */
 
 struct dataplane_node_status {
         bool joined; /* The membership is known: another speaker was reached, or every speaker was tried. */

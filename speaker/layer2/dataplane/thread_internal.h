@@ -20,8 +20,8 @@
 
 /* Maximum number of warnings that wait for the control loop. Further warnings are dropped, which is
  * acceptable because warnings recur. */
-#define WARNINGS_MAX    64
-#define WARNING_LEN_MAX 192
+constexpr int WARNINGS_MAX = 64;
+constexpr int WARNING_LEN_MAX = 192;
 
 struct queued_warning { /* A warning on its way to the control loop. */
         char message[WARNING_LEN_MAX];
@@ -48,7 +48,7 @@ struct queued_pod { /* A request for the speaker Pod of a node, or the result. *
 };
 
 /* Maximum number of requests, and of results, that wait. Further ones are dropped, because failover asks again. */
-#define QUEUED_PODS_MAX 256
+constexpr int QUEUED_PODS_MAX = 256;
 
 /* The events other than warnings that wait for the control loop. A snapshot replaces the previous one. */
 struct dataplane_event_batch {

@@ -20,8 +20,8 @@
  *   takeover     start_ms + T/3 for each better candidate. */
 #include "speaker/layer2/failover/internal.h"
 
-#define UNRANKED \
-        2 /* Without a candidate list this node does not know its rank, so it lets two others go first. */
+/* Without a candidate list this node does not know its rank, so it lets two others go first. */
+constexpr int UNRANKED = 2;
 
 struct failover_situation { /* What one step has found out about the owner. */
         const struct failover_order *order;

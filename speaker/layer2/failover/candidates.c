@@ -6,7 +6,8 @@
 #include "common/base/alloc.h"
 #include "speaker/layer2/failover/internal.h"
 
-#define UNLISTED_MAX (CANDIDATE_LIST_MAX + 4) /* Slots of one VIP for nodes outside its candidate list. */
+/* Slots of one VIP for nodes outside its candidate list. */
+constexpr int UNLISTED_MAX = CANDIDATE_LIST_MAX + 4;
 
 struct failover_slot *failover_slot_find(const struct failover_vip *v, const struct failover_peer *p)
 {

@@ -6,7 +6,8 @@
  * name wins. Whoever the other host is, an owner that keeps the VIP announces it again. */
 #include "speaker/layer2/failover/internal.h"
 
-#define NODE_BACKOFF 16 /* A Node that keeps answering is probed again after this fraction of that time. */
+/* A Node that keeps answering is probed again after this fraction of that time. */
+constexpr int NODE_BACKOFF = 16;
 
 /* Gives the VIP up to a host that answers for it without stating so. The rules for first use follow. */
 static void back_off(struct failover *fo, struct failover_vip *v, struct failover_peer *by, uint64_t now_ms)

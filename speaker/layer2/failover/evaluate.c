@@ -4,7 +4,7 @@
  * evaluated at any moment. Pure: no I/O, clock or logging. */
 #include "speaker/layer2/failover/internal.h"
 
-#define STEPS_MAX 8 /* The longest chain of transitions without new input is shorter. */
+constexpr int STEPS_MAX = 8; /* The longest chain of transitions without new input is shorter. */
 
 /* The total order of claims: the higher epoch wins, and then the lower node name. */
 static bool beats(const struct failover_slot *s, uint32_t epoch, const struct failover_peer *p)

@@ -10,12 +10,12 @@
  * Pods does not fail a healthy node by chance. */
 #include "speaker/layer2/failover/internal.h"
 
-#define REPEATS 4 /* Number of consecutive checks that use the same VIP, if it answers. */
-#define BURST   24
-#define REFERENCE_UNTIL \
-        16 /* A later SYN through another node may only show that the Pods have just come back. */
-#define FIRST_WAIT 4 /* The wait for the first SYN-ACK, in gaps of a burst. */
-#define LAST_WAIT  7 /* The same, for the last one. */
+constexpr int REPEATS = 4; /* Number of consecutive checks that use the same VIP, if it answers. */
+constexpr int BURST = 24;
+/* A later SYN through another node may only show that the Pods have just come back. */
+constexpr int REFERENCE_UNTIL = 16;
+constexpr int FIRST_WAIT = 4; /* The wait for the first SYN-ACK, in gaps of a burst. */
+constexpr int LAST_WAIT = 7; /* The same, for the last one. */
 
 /* A token is the check's token, plus one of these, plus the round. */
 enum { TOKEN_COMPARED = 0, TOKEN_OTHER = 32, TOKEN_REFERENCE = 64, TOKEN_PING = 96, TOKEN_END = 128 };

@@ -34,7 +34,7 @@
 #include "speaker/layer2/failover/judge.h"
 #include "speaker/layer2/failover/message.h"
 
-#define NEVER UINT64_MAX
+constexpr uint64_t NEVER = UINT64_MAX;
 
 /* ---- Peers ---- */
 
@@ -112,7 +112,7 @@ struct failover_scope { /* The forwarding check of one peer, for the VIPs of one
         unsigned n_checks;
         struct failover_burst burst;
 };
-#define SCOPES_MAX 8
+constexpr int SCOPES_MAX = 8;
 
 struct failover_test { /* The SYNs that a peer asks for with OWNERSHIP_TEST_ME, for one VIP. */
         struct ip ip;
@@ -139,7 +139,7 @@ struct failover_pod_evidence { /* The reads of a peer's speaker Pod. */
         struct failover_pod first; /* The first result since the speaker fell silent. */
 };
 
-#define PEER_MACS_MAX 128
+constexpr int PEER_MACS_MAX = 128;
 
 struct failover_peer {
         UT_hash_handle hh;
@@ -318,7 +318,7 @@ struct failover_vip { /* The state of the VIP at the same index in the desired s
         bool answered : 1; /* A SYN for the VIP has passed through some node. */
         bool answers : 1; /* The same, and no burst has failed through all nodes since. */
 };
-#define UNCHECKED_SYNS 3
+constexpr int UNCHECKED_SYNS = 3;
 
 /* ---- This node ---- */
 
@@ -334,12 +334,12 @@ struct failover_lan { /* The witnesses on one of this node's interfaces. */
         bool has_node; /* One has been answered. */
         struct failover_lan_evidence evidence;
 };
-#define LANS_MAX 64
+constexpr int LANS_MAX = 64;
 
 /* Consecutive VIPs form a block with a common deadline, so that a tick visits only the blocks in which something
  * is due. The last block has no size limit. */
-#define BLOCK_VIPS 64
-#define BLOCKS_MAX 1024
+constexpr int BLOCK_VIPS = 64;
+constexpr int BLOCKS_MAX = 1024;
 
 struct failover {
         struct failover_conf conf;
@@ -646,7 +646,7 @@ void failover_decoy_on_claim(struct failover_peer *p); /* A claim has arrived wi
 void failover_read_pod(struct failover *fo, struct failover_peer *p, uint64_t now_ms);
 
 /* ---- send.c ---- */
-#define STAMP_SHIFT 10 /* A stamp counts 1/1024 milliseconds. */
+constexpr int STAMP_SHIFT = 10; /* A stamp counts 1/1024 milliseconds. */
 /* Adds this node's statement about @v to a message for @p. */
 void failover_add_entry(struct failover *fo, struct ownership_message *m, const struct failover_vip *v,
         struct failover_peer *p);
@@ -662,8 +662,8 @@ void failover_send_hello(struct failover *fo, const struct failover_vip *v, uint
 bool failover_send_probe(
         struct failover *fo, const struct failover_vip *v, const uint8_t *mac, uint64_t now_ms);
 void failover_send_due(struct failover *fo, struct failover_peer *p, uint64_t now_ms);
-#define PROBES_PER_S 1000 /* Rate limit for probes, over all VIPs. */
-#define PROBE_BURST  300
+constexpr int PROBES_PER_S = 1000; /* Rate limit for probes, over all VIPs. */
+constexpr int PROBE_BURST = 300;
 
 /* ---- The files of the states. Each step may change the state, and is then followed by another. ---- */
 /* @has_failed: the owner has failed this node's forwarding check. */

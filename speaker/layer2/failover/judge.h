@@ -44,8 +44,8 @@ enum failover_witness failover_witness(
 
 /* ---- Rule "Node down" ---- */
 
-#define FAILOVER_ROUNDS_MIN \
-        6 /* A node is down only after this many unanswered checks, however long they took. */
+/* A node is down only after this many unanswered checks, however long they took. */
+constexpr int FAILOVER_ROUNDS_MIN = 6;
 
 struct failover_node_evidence { /* The signs of life of a peer, apart from its own messages. */
         uint64_t ping_ms; /* When its node last answered a ping, on any LAN. */

@@ -3,7 +3,7 @@
  * and for the self-test. Pure: no I/O, clock or logging. */
 #include "speaker/layer2/failover/internal.h"
 
-#define WITNESS_TOKENS 16 /* Number of recent requests to witnesses whose replies count. */
+constexpr int WITNESS_TOKENS = 16; /* Number of recent requests to witnesses whose replies count. */
 
 struct failover_route failover_route_to(const struct failover_vip *v, const uint8_t mac[static 6])
 {

@@ -5,9 +5,9 @@
 #include <errno.h>
 #include <string.h>
 
-#define MAGIC           UINT64_C(0x6d6c624f01) /* "mlbO" and the version */
-#define TRAILER_FORMAT  2
-#define OWNER_FIXED_LEN 15 /* An owner without its address and name. */
+constexpr uint64_t MAGIC = 0x6d6c624f01; /* "mlbO" and the version */
+constexpr int TRAILER_FORMAT = 2;
+constexpr int OWNER_FIXED_LEN = 15; /* An owner without its address and name. */
 
 static void put(uint8_t **at, uint64_t value, size_t size)
 {

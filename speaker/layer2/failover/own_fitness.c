@@ -4,7 +4,7 @@
 #include "speaker/layer2/failover/internal.h"
 
 /* A stopping speaker hands a VIP over if no standby answers for it by then. */
-#define PROXY_WAIT_MS (UINT64_C(2) * FAILOVER_REPLY_MS)
+constexpr uint64_t PROXY_WAIT_MS = 2 * FAILOVER_REPLY_MS;
 
 static bool is_worse(enum fitness a, enum fitness b)
 {

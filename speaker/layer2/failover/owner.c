@@ -3,8 +3,8 @@
  * claims of other hosts. Pure: no I/O, clock or logging. */
 #include "speaker/layer2/failover/internal.h"
 
-#define RECHECK_GAP_MS \
-        (FAILOVER_PROBE_GAP_MS / 2) /* Clients wait, so the probes are quicker than on first use. */
+/* Clients wait, so the probes are quicker than on first use. */
+constexpr int RECHECK_GAP_MS = FAILOVER_PROBE_GAP_MS / 2;
 
 /* ---- RECHECKING ---- */
 

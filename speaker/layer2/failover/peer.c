@@ -7,9 +7,9 @@
 #include "common/base/fnv.h"
 #include "speaker/layer2/failover/internal.h"
 
-#define PEERS_MAX 32768 /* More than memberlist admits. */
+constexpr int PEERS_MAX = 32768; /* More than memberlist admits. */
 /* One claim after a decoy probe may be an announcement or a late reply. Several are the work of a proxy. */
-#define DECOY_SCORE_MIN 3
+constexpr int DECOY_SCORE_MIN = 3;
 
 struct failover_peer_mac {
         UT_hash_handle hh;

@@ -6,7 +6,7 @@
 #include "common/base/alloc.h"
 #include "speaker/layer2/failover/internal.h"
 
-#define DECOY_SCORE_MAX 8
+constexpr int DECOY_SCORE_MAX = 8;
 
 static struct failover_path *find_path(const struct failover_peer *p, unsigned lan)
 {

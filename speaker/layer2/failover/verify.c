@@ -7,12 +7,12 @@
  * does not answer for the neighboring addresses too. Round 8 confirms that the host has not simply gone. */
 #include "speaker/layer2/failover/internal.h"
 
-#define ROUNDS    9
-#define NEIGHBORS 4
+constexpr int ROUNDS = 9;
+constexpr int NEIGHBORS = 4;
 /* Masks for `replies`. A late reply falls into the round without a probe that ends each group. */
-#define UNICAST_ROUNDS 0x00f
-#define DECOY_ROUNDS   0x0f0
-#define LAST_ROUND     0x100
+constexpr int UNICAST_ROUNDS = 0x00f;
+constexpr int DECOY_ROUNDS = 0x0f0;
+constexpr int LAST_ROUND = 0x100;
 
 bool failover_recognize_node(
         struct failover *fo, struct failover_vip *v, const uint8_t mac[static 6], uint64_t now_ms)

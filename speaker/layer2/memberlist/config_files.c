@@ -10,7 +10,7 @@
 #include "common/base/buf.h"
 #include "common/runtime/read_file.h"
 
-#define FILE_MAX 65536
+constexpr int FILE_MAX = 65536;
 
 /* Reads the whole file into @bytes. Returns its length, -errno, or -E2BIG if it has FILE_MAX bytes or
  * more. */

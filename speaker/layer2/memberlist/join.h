@@ -10,14 +10,15 @@
 #include "common/base/rng.h"
 #include "speaker/layer2/memberlist/swim/swim.h"
 
-#define JOIN_SCAN_INTERVAL_MS 1000 /* Interval between checks of whether each peer is still a member. */
-#define JOIN_RETRY_MIN_MS     1000
-#define JOIN_RETRY_MAX_MS     10000
+/* Interval between checks of whether each peer is still a member. */
+constexpr int JOIN_SCAN_INTERVAL_MS = 1000;
+constexpr int JOIN_RETRY_MIN_MS = 1000;
+constexpr int JOIN_RETRY_MAX_MS = 10000;
 /* The retry interval grows by this much per listed peer. In a large cluster, some other member is always
  * dialing the same peer. */
-#define JOIN_RETRY_PER_PEER_MS 50
+constexpr int JOIN_RETRY_PER_PEER_MS = 50;
 /* A listed peer may have no speaker for this long, while its Pod is being replaced. */
-#define JOIN_PATIENCE_MS 60000
+constexpr int JOIN_PATIENCE_MS = 60000;
 
 struct join_list {
         struct join_peer *peers; /* sorted by address */

@@ -2,7 +2,7 @@
 /* Implements the key hints as a fixed-size hash table with linear probing. Pure: no I/O, clock or logging. */
 #include "speaker/layer2/memberlist/key_hints.h"
 
-#define PROBE_LEN 16 /* number of consecutive slots in which an address may be stored */
+constexpr int PROBE_LEN = 16; /* number of consecutive slots in which an address may be stored */
 
 static size_t slot(uint32_t hash, size_t i)
 {

@@ -7,7 +7,7 @@
  * that was evicted is sent the default variant until it sends again. */
 #include "common/base/ip.h"
 
-#define KEY_HINTS_SLOTS 2048
+constexpr int KEY_HINTS_SLOTS = 2048;
 
 struct key_hints {
         struct {

@@ -6,8 +6,8 @@
 
 #include "speaker/layer2/memberlist/transport_internal.h"
 
-#define SYNC_INTERVAL_MS 1000
-#define WARN_INTERVAL_MS 60000 /* minimum time between two warnings of the same kind */
+constexpr int SYNC_INTERVAL_MS = 1000;
+constexpr int WARN_INTERVAL_MS = 60000; /* minimum time between two warnings of the same kind */
 
 static const char *const type_names[MEMBERLIST_N_MSG_TYPES] = {
         [MEMBERLIST_MSG_PING] = "ping",

@@ -13,10 +13,10 @@
 #include "common/base/alloc.h"
 #include "speaker/layer2/memberlist/transport_internal.h"
 
-#define LINGER_MS            1000
-#define READ_SIZE            65536
-#define BACKLOG              128
-#define JOIN_LOG_INTERVAL_MS 60000 /* minimum time between "partial join" log messages */
+constexpr int LINGER_MS = 1000;
+constexpr int READ_SIZE = 65536;
+constexpr int BACKLOG = 128;
+constexpr int JOIN_LOG_INTERVAL_MS = 60000; /* minimum time between "partial join" log messages */
 
 enum memberlist_conn_role { ROLE_INBOUND, ROLE_OUTBOUND_PUSH_PULL, ROLE_OUTBOUND_PING };
 

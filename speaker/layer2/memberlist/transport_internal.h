@@ -19,7 +19,7 @@
 #include "speaker/layer2/memberlist/transport.h"
 #include "speaker/layer2/memberlist/wire/crypto.h"
 
-#define MEMBERLIST_N_MSG_TYPES 16 /* upper bound of the message types that are counted */
+constexpr int MEMBERLIST_N_MSG_TYPES = 16; /* upper bound of the message types that are counted */
 
 enum memberlist_join_result { MEMBERLIST_JOIN_OK, MEMBERLIST_JOIN_FAILED, MEMBERLIST_N_JOIN_RESULTS };
 

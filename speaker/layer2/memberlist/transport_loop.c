@@ -11,8 +11,8 @@
 #include "common/runtime/timer.h"
 #include "speaker/layer2/memberlist/transport_internal.h"
 
-#define EVENTS_PER_BATCH 256 /* events delivered before the loop polls the sockets again */
-#define EVENTS_MAX       4096 /* Queue limit. On overflow, the caller is told to re-read all members. */
+constexpr int EVENTS_PER_BATCH = 256; /* events delivered before the loop polls the sockets again */
+constexpr int EVENTS_MAX = 4096; /* Queue limit. On overflow, the caller is told to re-read all members. */
 
 struct memberlist_queued_event {
         struct memberlist_queued_event *next;

@@ -14,9 +14,10 @@
 #include "common/base/alloc.h"
 #include "speaker/layer2/memberlist/transport_internal.h"
 
-#define DATAGRAM_MAX 65536
-#define BATCH  8 /* Datagrams per recvmmsg(2) call. Buffer pages that are never touched use no memory. */
-#define RCVBUF (2 << 20)
+constexpr int DATAGRAM_MAX = 65536;
+/* Datagrams per recvmmsg(2) call. Buffer pages that are never touched use no memory. */
+constexpr int BATCH = 8;
+constexpr int RCVBUF = 2 << 20;
 
 struct udp_receive_ctx {
         struct memberlist *ml;

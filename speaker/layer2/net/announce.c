@@ -23,18 +23,19 @@
 #include "common/base/alloc.h"
 #include "common/base/array.h"
 
-#define SCAN_MAX 1024 /* maximum pairs examined in one announce_pop() call */
+constexpr int SCAN_MAX = 1024; /* maximum pairs examined in one announce_pop() call */
 /* When rate-limited, wait for this many milliseconds' worth of tokens instead of waking for every frame. */
-#define STEP_MS           10
-#define ITEM_TOKENS_MAX   2000 /* cost of the largest announce_item (two frames), in thousandths of a frame */
-#define RETRY_MS          10 /* initial delay before a failed send is retried */
-#define RETRY_DOUBLINGS   4u /* how many times the retry delay doubles */
-#define RETRIES_MAX       6 /* After this many retries, a VIP moves on to its other interfaces. */
-#define SPREAD_STEP_MS    10 /* The random delay of a repeat is up to this long for each other VIP, */
-#define SPREAD_MAX_MS     300 /* but at most this long. */
-#define SLOW_FRAME_MS     (1000 / ANNOUNCE_SLOW_RATE_S + 1)
-#define SLOW_PAUSE_MAX_MS 1000 /* After this pause, a switch has forgotten the earlier frames. */
-#define N_PHASES          (ANNOUNCE_ROUNDS + 1)
+constexpr int STEP_MS = 10;
+/* cost of the largest announce_item (two frames), in thousandths of a frame */
+constexpr int ITEM_TOKENS_MAX = 2000;
+constexpr int RETRY_MS = 10; /* initial delay before a failed send is retried */
+constexpr unsigned RETRY_DOUBLINGS = 4; /* how many times the retry delay doubles */
+constexpr int RETRIES_MAX = 6; /* After this many retries, a VIP moves on to its other interfaces. */
+constexpr int SPREAD_STEP_MS = 10; /* The random delay of a repeat is up to this long for each other VIP, */
+constexpr int SPREAD_MAX_MS = 300; /* but at most this long. */
+constexpr int SLOW_FRAME_MS = 1000 / ANNOUNCE_SLOW_RATE_S + 1;
+constexpr int SLOW_PAUSE_MAX_MS = 1000; /* After this pause, a switch has forgotten the earlier frames. */
+constexpr int N_PHASES = ANNOUNCE_ROUNDS + 1;
 
 enum announce_priority { /* The ready queues, highest priority first. */
         PRIO_VIP_FIRST,

@@ -39,12 +39,12 @@
 #include "common/base/rng.h"
 #include "speaker/layer2/net/frame_limit.h"
 
-#define ANNOUNCE_ROUNDS             5
-#define ANNOUNCE_GAP_MS             1100
-#define ANNOUNCE_FIRST_ROUND_FACTOR 10
-#define ANNOUNCE_BUCKET_S           20
-#define ANNOUNCE_SLOW_RATE_S        12
-#define ANNOUNCE_SLOW_MS            5000
+constexpr int ANNOUNCE_ROUNDS = 5;
+constexpr int ANNOUNCE_GAP_MS = 1100;
+constexpr int ANNOUNCE_FIRST_ROUND_FACTOR = 10;
+constexpr int ANNOUNCE_BUCKET_S = 20;
+constexpr int ANNOUNCE_SLOW_RATE_S = 12;
+constexpr int ANNOUNCE_SLOW_MS = 5000;
 
 struct announce;
 

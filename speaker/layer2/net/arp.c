@@ -2,7 +2,7 @@
 /* Implements the ARP frame codec. Pure: no I/O, clock or logging. */
 #include "speaker/layer2/net/arp.h"
 
-#define ARP_LEN 42 /* the Ethernet header plus 28 bytes of ARP */
+constexpr int ARP_LEN = 42; /* the Ethernet header plus 28 bytes of ARP */
 
 /* The only supported ARP header: hardware type Ethernet, protocol type IPv4, address lengths 6 and 4. */
 static const uint8_t preamble[6] = { 0x00, 0x01, 0x08, 0x00, 6, 4 };

@@ -6,7 +6,7 @@
 #include "speaker/layer2/net/frame.h"
 
 /* Length of every frame that is sent: 42 bytes, zero-padded to the Ethernet minimum. */
-#define ARP_FRAME_LEN ETH_FRAME_MIN
+constexpr int ARP_FRAME_LEN = ETH_FRAME_MIN;
 
 enum { ARP_REQUEST = 1, ARP_REPLY = 2 };
 

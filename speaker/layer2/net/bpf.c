@@ -14,7 +14,7 @@
 #include "speaker/layer2/net/ndp.h"
 
 /* Bytes to keep of an accepted frame: all of them. The capture buffer's frame size truncates it. */
-#define ACCEPT 0xffff
+constexpr int ACCEPT = 0xffff;
 
 enum {
         ARP_OP = 20,

@@ -23,14 +23,15 @@
 
 /* The kernel charges a program against net.core.optmem_max. That is 20 KB on older kernels, or about 600
  * instructions. */
-#define BPF_FILTER_INSNS_MAX 560
+constexpr int BPF_FILTER_INSNS_MAX = 560;
 
 struct bpf_socket_filter {
         unsigned n;
         struct sock_filter v[BPF_FILTER_INSNS_MAX];
 };
 
-#define BPF_RANGES_MAX 54 /* A program has two searches, each with at most 5 instructions per range. */
+/* A program has two searches, each with at most 5 instructions per range. */
+constexpr int BPF_RANGES_MAX = 54;
 
 struct bpf_range {
         uint32_t first, last;

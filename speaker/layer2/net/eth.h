@@ -6,11 +6,11 @@
 
 #include "common/base/base.h"
 
-#define ETH_HEADER_LEN 14 /* destination MAC, source MAC and EtherType */
+constexpr int ETH_HEADER_LEN = 14; /* destination MAC, source MAC and EtherType */
 /* IEEE 802.3 minimum length without the frame check sequence. Shorter frames are padded. */
-#define ETH_FRAME_MIN 60
-#define ETH_TYPE_ARP  0x0806
-#define ETH_TYPE_IPV6 0x86dd
+constexpr int ETH_FRAME_MIN = 60;
+constexpr int ETH_TYPE_ARP = 0x0806;
+constexpr int ETH_TYPE_IPV6 = 0x86dd;
 
 static inline uint16_t eth_get_be16(const uint8_t *p)
 {

@@ -14,15 +14,15 @@
 #include "common/base/buf.h"
 #include "common/base/yaml.h"
 
-#define KEY      "announcedInterfacesToExclude"
-#define TEXT_MAX (EXCLUDE_PATTERN_MAX * 3) /* maximum length of a pattern after rewrite_for_pcre2() */
-#define OPTIONS  (PCRE2_UTF | PCRE2_DOLLAR_ENDONLY | PCRE2_DUPNAMES | PCRE2_NEVER_BACKSLASH_C)
+#define KEY "announcedInterfacesToExclude"
+constexpr int TEXT_MAX = EXCLUDE_PATTERN_MAX * 3; /* maximum length of a pattern after rewrite_for_pcre2() */
+constexpr uint32_t OPTIONS = PCRE2_UTF | PCRE2_DOLLAR_ENDONLY | PCRE2_DUPNAMES | PCRE2_NEVER_BACKSLASH_C;
 
 /* Matcher limits. Only lookarounds and similar constructs make the DFA matcher recurse, and only recursion
  * uses heap memory. */
-#define MATCH_LIMIT 10000
-#define DEPTH_MAX   100
-#define HEAP_KIB    256
+constexpr int MATCH_LIMIT = 10000;
+constexpr int DEPTH_MAX = 100;
+constexpr int HEAP_KIB = 256;
 
 struct exclude {
         pcre2_match_data *data; /* receives the match position, which is not used */

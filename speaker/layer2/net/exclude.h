@@ -15,8 +15,8 @@
  * excluded. */
 #include "common/base/err.h"
 
-#define EXCLUDE_PATTERN_MAX 512 /* maximum length of a pattern, in bytes */
-#define EXCLUDE_COUNT_MAX   256 /* maximum number of patterns */
+constexpr int EXCLUDE_PATTERN_MAX = 512; /* maximum length of a pattern, in bytes */
+constexpr int EXCLUDE_COUNT_MAX = 256; /* maximum number of patterns */
 
 struct exclude;
 

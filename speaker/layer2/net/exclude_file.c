@@ -6,7 +6,7 @@
 
 #include "common/runtime/read_file.h"
 
-#define EXCLUDE_BYTES_MAX 65536
+constexpr int EXCLUDE_BYTES_MAX = 65536;
 
 int exclude_file_load(struct exclude **ret, const char *path, struct err *e)
 {

@@ -7,10 +7,10 @@
  * bucket that allows this would exceed the limit of a switch that counts frames per second. */
 #include "common/base/base.h"
 
-#define FRAME_LIMIT_MIN 5
-#define FRAME_LIMIT_MAX 1000
+constexpr int FRAME_LIMIT_MIN = 5;
+constexpr int FRAME_LIMIT_MAX = 1000;
 /* Longer than a second, because the delay between the caller's clock and the switch varies. */
-#define FRAME_LIMIT_WINDOW_MS 1100
+constexpr int FRAME_LIMIT_WINDOW_MS = 1100;
 
 struct frame_limit { /* Initialise it to zero, and set `frames`. */
         unsigned frames; /* frames per window, at most FRAME_LIMIT_MAX; 0: no limit */

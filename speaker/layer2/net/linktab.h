@@ -7,8 +7,8 @@
  * linktab_sweep(); the sweep removes the entries that the dump did not contain. */
 #include "common/base/ip.h"
 
-#define LINKTAB_NAME_MAX  16 /* IFNAMSIZ */
-#define LINKTAB_ADDRS_MAX 256 /* addresses stored per interface; further ones are ignored */
+constexpr int LINKTAB_NAME_MAX = 16; /* IFNAMSIZ */
+constexpr int LINKTAB_ADDRS_MAX = 256; /* addresses stored per interface; further ones are ignored */
 
 struct linktab_addr {
         struct ip ip; /* the local address */

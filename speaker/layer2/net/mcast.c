@@ -16,7 +16,7 @@
 #include "common/base/alloc.h"
 #include "common/runtime/closer.h"
 
-#define NO_SOCKET SIZE_MAX
+constexpr size_t NO_SOCKET = SIZE_MAX;
 
 struct mcast_entry {
         struct mcast_membership m;

@@ -14,8 +14,8 @@
 
 #include "common/base/ip.h"
 
-#define MCAST_MEMBERSHIPS_MAX 16384 /* limit on memberships; any excess is counted as failed */
-#define MCAST_PER_SOCKET_MAX  300 /* limit on the memberships of one socket */
+constexpr int MCAST_MEMBERSHIPS_MAX = 16384; /* limit on memberships; any excess is counted as failed */
+constexpr int MCAST_PER_SOCKET_MAX = 300; /* limit on the memberships of one socket */
 
 struct mcast;
 

@@ -2,12 +2,12 @@
 /* Implements the Neighbor Discovery frame codec. Pure: no I/O, clock or logging. */
 #include "speaker/layer2/net/ndp.h"
 
-#define IP6       ETH_HEADER_LEN /* IP6, ICMP6 and OPTIONS are byte offsets in the frame. */
-#define ICMP6     NDP_MESSAGE_AT
-#define OPTIONS   (ICMP6 + 24)
-#define NDP_FIXED 24 /* length of the fixed fields: type, code, checksum, flags and target */
-#define NEXT_ICMP 58
-#define HOP_LIMIT 255
+constexpr int IP6 = ETH_HEADER_LEN; /* IP6, ICMP6 and OPTIONS are byte offsets in the frame. */
+constexpr int ICMP6 = NDP_MESSAGE_AT;
+constexpr int OPTIONS = ICMP6 + 24;
+constexpr int NDP_FIXED = 24; /* length of the fixed fields: type, code, checksum, flags and target */
+constexpr int NEXT_ICMP = 58;
+constexpr int HOP_LIMIT = 255;
 
 enum { OPT_SOURCE = 1, OPT_TARGET = 2 };
 

@@ -17,10 +17,10 @@
 #include "speaker/layer2/net/eth.h"
 #include "speaker/layer2/net/frame.h"
 
-#define NDP_FRAME_LEN  86 /* Length of the longest frame that is sent: a message with one option. */
-#define NDP_MESSAGE_AT (ETH_HEADER_LEN + 40) /* Offset of the ICMPv6 message in a frame. */
+constexpr int NDP_FRAME_LEN = 86; /* Length of the longest frame that is sent: a message with one option. */
+constexpr int NDP_MESSAGE_AT = ETH_HEADER_LEN + 40; /* Offset of the ICMPv6 message in a frame. */
 /* Longer solicitations are ignored; their options cannot be relevant to the speaker. */
-#define NDP_CAPTURE_MAX 512
+constexpr int NDP_CAPTURE_MAX = 512;
 
 enum { NDP_SOLICIT = 135, NDP_ADVERT = 136 };
 enum { NDP_ROUTER = 0x80, NDP_SOLICITED = 0x40, NDP_OVERRIDE = 0x20 };

@@ -6,7 +6,7 @@
 
 #include "speaker/net/rtnl_dump.h"
 
-#define USABLE_STATES (NUD_REACHABLE | NUD_STALE | NUD_DELAY | NUD_PROBE | NUD_PERMANENT)
+constexpr int USABLE_STATES = NUD_REACHABLE | NUD_STALE | NUD_DELAY | NUD_PROBE | NUD_PERMANENT;
 
 struct neigh_reader {
         neigh_cb on_entry;

@@ -21,14 +21,14 @@
 #include "common/runtime/closer.h"
 #include "speaker/net/rtnl_dump.h"
 
-#define RETRY_MS 100
+constexpr int RETRY_MS = 100;
 /* Datagrams read before returning to the loop. This is more than the socket buffer holds. */
-#define BATCH 500
+constexpr int BATCH = 500;
 /* Replaces BATCH during an address dump. kube-ipvs0 may have thousands of addresses, none of them
  * relevant. */
-#define BATCH_ADDRS       16
-#define BATCH_TIME_MAX_MS 20 /* Time limit of one batch, because the kernel may delay each read. */
-#define ROUTE_SAMPLES     16 /* The most addresses of one prefix that are looked up. */
+constexpr int BATCH_ADDRS = 16;
+constexpr int BATCH_TIME_MAX_MS = 20; /* Time limit of one batch, because the kernel may delay each read. */
+constexpr int ROUTE_SAMPLES = 16; /* The most addresses of one prefix that are looked up. */
 
 enum netlink_dump_phase { DUMP_NONE, DUMP_LINKS, DUMP_ADDRS };
 

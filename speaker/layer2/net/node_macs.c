@@ -9,11 +9,12 @@
 #include "common/base/alloc.h"
 #include "common/base/tree.h"
 
-#define RETRY_MS   1000 /* Delay before the second sweep for a MAC address. It doubles up to REFRESH_MS. */
-#define REFRESH_MS (NODE_MACS_KEEP_MS / 2)
-#define LISTEN_MS  2000 /* How long replies count after the last request. */
-#define REQUESTS_PER_CALL 64
-#define REQUEST_MS        (1000 / NODE_MACS_PER_S)
+/* Delay before the second sweep for a MAC address. It doubles up to REFRESH_MS. */
+constexpr int RETRY_MS = 1000;
+constexpr int REFRESH_MS = NODE_MACS_KEEP_MS / 2;
+constexpr int LISTEN_MS = 2000; /* How long replies count after the last request. */
+constexpr int REQUESTS_PER_CALL = 64;
+constexpr int REQUEST_MS = 1000 / NODE_MACS_PER_S;
 
 struct node_macs_table {
         size_t n, n_without_speaker;

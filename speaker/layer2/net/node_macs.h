@@ -9,14 +9,15 @@
  * of Nodes that have a speaker, and a MAC address that answers for two Nodes belongs to neither. */
 #include "speaker/layer2/net/linktab.h"
 
-#define NODE_MACS_ADDRESSES_MAX 16384 /* Further addresses are ignored. */
-#define NODE_MACS_REPLY_MS      60 /* How long the first lookup of a MAC address waits for replies. */
-#define NODE_MACS_KEEP_MS       600000 /* How long a reply counts. */
+constexpr int NODE_MACS_ADDRESSES_MAX = 16384; /* Further addresses are ignored. */
+constexpr int NODE_MACS_REPLY_MS = 60; /* How long the first lookup of a MAC address waits for replies. */
+constexpr int NODE_MACS_KEEP_MS = 600000; /* How long a reply counts. */
 /* The sweeps send at most this many requests at once, and then this many per second. */
-#define NODE_MACS_BURST  256
-#define NODE_MACS_PER_S  50
-#define NODE_MACS_SWEEPS 4 /* Maximum number of interfaces with a sweep at the same time. */
-#define NODE_MACS_OTHERS 1024 /* Room for MAC addresses in the cache, in addition to two for each address. */
+constexpr int NODE_MACS_BURST = 256;
+constexpr int NODE_MACS_PER_S = 50;
+constexpr int NODE_MACS_SWEEPS = 4; /* Maximum number of interfaces with a sweep at the same time. */
+/* Room for MAC addresses in the cache, in addition to two for each address. */
+constexpr int NODE_MACS_OTHERS = 1024;
 
 struct node_macs_address {
         struct ip ip; /* Must be the first member. */

@@ -11,7 +11,7 @@
 
 #include "speaker/layer2/net/ndp.h"
 
-#define HOP_LIMIT 255 /* RFC 4861 section 7.1.2 */
+constexpr int HOP_LIMIT = 255; /* RFC 4861 section 7.1.2 */
 
 static int configure(int fd)
 {

@@ -25,18 +25,18 @@
 #include "speaker/layer2/net/eth.h"
 #include "speaker/layer2/net/ndp.h"
 
-#define FRAMES_PER_READ   64 /* frames read before returning to the loop */
-#define BATCH_MAX         32 /* sockets opened or closed in parallel in one batch */
-#define THREAD_STACK_SIZE (256 << 10) /* stack size of each thread in a batch */
+constexpr int FRAMES_PER_READ = 64; /* frames read before returning to the loop */
+constexpr int BATCH_MAX = 32; /* sockets opened or closed in parallel in one batch */
+constexpr int THREAD_STACK_SIZE = 256 << 10; /* stack size of each thread in a batch */
 /* Maximum reads to discard the frames that arrived before the filter was attached. One is enough except
  * during a flood. */
-#define DRAIN_MAX 16
+constexpr int DRAIN_MAX = 16;
 /* A socket that needs more recoveries (see try_recover()) than this in one second is reopened. */
-#define RECOVERIES_MAX 5
-#define BACKOFF_MIN_MS 1000 /* initial delay before a failed socket is retried; doubles each time */
-#define BACKOFF_MAX_MS 30000
-#define SNAP_ARP       64
-#define SNAP_NDP       NDP_CAPTURE_MAX
+constexpr int RECOVERIES_MAX = 5;
+constexpr int BACKOFF_MIN_MS = 1000; /* initial delay before a failed socket is retried; doubles each time */
+constexpr int BACKOFF_MAX_MS = 30000;
+constexpr int SNAP_ARP = 64;
+constexpr int SNAP_NDP = NDP_CAPTURE_MAX;
 
 enum packet_socket_state { STATE_OPENING, STATE_OPEN, STATE_STOPPING, STATE_CLOSING, STATE_BACKOFF };
 

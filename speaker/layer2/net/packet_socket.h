@@ -27,7 +27,7 @@ struct packet_socket;
         "speaker.runAsRoot=true"
 
 /* Concurrent open batches, and likewise close batches. libuv's pool has four threads. */
-#define PACKET_SOCKET_BATCHES 2
+constexpr int PACKET_SOCKET_BATCHES = 2;
 
 struct packet_socket_batch {
         uv_work_t work;

@@ -9,8 +9,8 @@
 
 #include "common/base/alloc.h"
 
-#define ROWS 256 /* must be a power of two */
-#define WAYS 4
+constexpr int ROWS = 256; /* must be a power of two */
+constexpr int WAYS = 4;
 
 struct ratelimit_bucket {
         uint64_t mac; /* 0: the bucket is unused */

@@ -16,20 +16,20 @@
 #include "common/runtime/closer.h"
 #include "speaker/layer2/net/reach_hosts.h"
 
-#define FRAMES_PER_READ  64 /* frames read from one socket before returning to the loop */
-#define REOPEN_MS        1000
-#define REPLY_WAIT_MS    2000 /* how long an ARP request or neighbor solicitation is remembered */
-#define QUERIES_MAX      256
-#define SYNS_MAX         256
-#define RESETS_PER_SYN   2 /* The second RST answers a retransmitted SYN-ACK. */
-#define HOSTS_MAX_AGE_MS 1000
-#define LINKS_MAX        8 /* interfaces whose gateways and neighbors are cached */
-#define WITNESSES_MAX    4 /* pings per call of reach_witnesses() */
-#define GATEWAYS_PINGED  2 /* how many of those pings may go to gateways */
+constexpr int FRAMES_PER_READ = 64; /* frames read from one socket before returning to the loop */
+constexpr int REOPEN_MS = 1000;
+constexpr int REPLY_WAIT_MS = 2000; /* how long an ARP request or neighbor solicitation is remembered */
+constexpr int QUERIES_MAX = 256;
+constexpr int SYNS_MAX = 256;
+constexpr int RESETS_PER_SYN = 2; /* The second RST answers a retransmitted SYN-ACK. */
+constexpr int HOSTS_MAX_AGE_MS = 1000;
+constexpr int LINKS_MAX = 8; /* interfaces whose gateways and neighbors are cached */
+constexpr int WITNESSES_MAX = 4; /* pings per call of reach_witnesses() */
+constexpr int GATEWAYS_PINGED = 2; /* how many of those pings may go to gateways */
 
 static const enum reach_ether_type ether_types[] = { REACH_ETH_IPV4, REACH_ETH_IPV6, REACH_ETH_ARP,
         REACH_ETH_MESSAGE };
-#define N_SOCKETS (sizeof(ether_types) / sizeof(ether_types[0]))
+constexpr size_t N_SOCKETS = sizeof(ether_types) / sizeof(ether_types[0]);
 
 struct reach_socket {
         struct reach *reach;

@@ -8,13 +8,13 @@
 #include "speaker/layer2/net/arp.h"
 #include "speaker/layer2/net/ndp.h"
 
-#define MAGIC         0x4d4c4263u /* "MLBc"; starts a message and the payload of an echo */
-#define ECHO_ID       0x6d6c
-#define PORT_MASK     0xfffu
-#define HOP_LIMIT     64
-#define FRAGMENT_MASK 0x3fff /* the More Fragments flag and the fragment offset */
+constexpr unsigned MAGIC = 0x4d4c4263u; /* "MLBc"; starts a message and the payload of an echo */
+constexpr int ECHO_ID = 0x6d6c;
+constexpr unsigned PORT_MASK = 0xfffu;
+constexpr int HOP_LIMIT = 64;
+constexpr int FRAGMENT_MASK = 0x3fff; /* the More Fragments flag and the fragment offset */
 /* Some firewalls drop a SYN without the maximum segment size option. This value fits every IPv6 link. */
-#define SEGMENT_SIZE 1220
+constexpr int SEGMENT_SIZE = 1220;
 
 enum { IP4_LEN = 20, IP6_LEN = 40, TCP_LEN = 20, ECHO_LEN = 16, MESSAGE_AT = ETH_HEADER_LEN + 6 };
 enum { PROTO_ICMP = 1, PROTO_TCP = 6, PROTO_ICMP6 = 58 };

@@ -6,12 +6,12 @@
 #include "speaker/layer2/net/eth.h"
 #include "speaker/layer2/net/linktab.h"
 
-#define REACH_MESSAGE_MAX 1400
+constexpr int REACH_MESSAGE_MAX = 1400;
 /* A message follows the Ethernet header, a magic number of 4 bytes and a length of 2 bytes. */
-#define REACH_FRAME_MAX (ETH_HEADER_LEN + 6 + REACH_MESSAGE_MAX)
+constexpr int REACH_FRAME_MAX = ETH_HEADER_LEN + 6 + REACH_MESSAGE_MAX;
 /* The source port of a SYN is this number plus the low 12 bits of the token. Linux's default range of ephemeral
  * ports ends below it. */
-#define REACH_PORT_FIRST 61000
+constexpr int REACH_PORT_FIRST = 61000;
 
 enum reach_ether_type {
         REACH_ETH_IPV4 = 0x0800,

@@ -10,7 +10,7 @@
 #include "speaker/net/rtnl_dump.h"
 
 /* Datagrams read per dump, so that a full BGP table cannot stall the loop. This is about 8,000 entries. */
-#define DATAGRAMS_MAX 16
+constexpr int DATAGRAMS_MAX = 16;
 
 struct reach_host *reach_hosts_gateway(struct reach_hosts *h, const struct ip *ip)
 {

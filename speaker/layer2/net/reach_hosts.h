@@ -3,8 +3,8 @@
 /* reach_hosts - reads the default gateways and the neighbors of one interface from the kernel. */
 #include "common/base/ip.h"
 
-#define REACH_GATEWAYS_MAX  8
-#define REACH_NEIGHBORS_MAX 64
+constexpr int REACH_GATEWAYS_MAX = 8;
+constexpr int REACH_NEIGHBORS_MAX = 64;
 
 struct reach_host {
         struct ip ip;

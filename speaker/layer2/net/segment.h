@@ -14,9 +14,9 @@
  * stacked on another (macvlan) always shares its LAN. Sharing is transitive. */
 #include "common/base/base.h"
 
-#define SEGMENT_MISSES   3
-#define SEGMENT_GRACE_MS 2000
-#define SEGMENT_PAIRS    256 /* maximum interface pairs stored; further pairs are ignored */
+constexpr int SEGMENT_MISSES = 3;
+constexpr int SEGMENT_GRACE_MS = 2000;
+constexpr int SEGMENT_PAIRS = 256; /* maximum interface pairs stored; further pairs are ignored */
 
 struct segment;
 

@@ -9,7 +9,8 @@
  * The table is a fixed-size cache, in which a new entry may displace another. A zeroed table is empty. */
 #include "common/base/base.h"
 
-#define SENDERS_MAX_AGE_MS 500 /* Shorter than the one second after which a host repeats a request. */
+/* Shorter than the one second after which a host repeats a request. */
+constexpr int SENDERS_MAX_AGE_MS = 500;
 
 struct senders_entry {
         uint64_t until_ms;

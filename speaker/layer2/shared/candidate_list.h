@@ -9,7 +9,7 @@
 #include "common/base/base.h"
 
 /* Maximum number of nodes in a list. More nodes are not expected to fail before the next election. */
-#define CANDIDATE_LIST_MAX 12
+constexpr int CANDIDATE_LIST_MAX = 12;
 
 struct candidate_list_entry { /* One node that may announce the VIP. */
         const char *node;

@@ -12,7 +12,7 @@
 #include "common/report/nodereport.h"
 #include "common/runtime/log.h"
 
-#define PENDING_MOVES_MAX 16384 /* Further moves are counted in the metric, but get no event. */
+constexpr int PENDING_MOVES_MAX = 16384; /* Further moves are counted in the metric, but get no event. */
 
 struct failover_pending_move {
         STAILQ_ENTRY(failover_pending_move) link;

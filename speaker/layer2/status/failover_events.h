@@ -13,9 +13,9 @@
 #include "speaker/layer2/view/l2view.h"
 
 /* Limit on the node names in metric labels. Further nodes share the label value "(other)". */
-#define FAILOVER_EVENTS_NODES_MAX 128
+constexpr int FAILOVER_EVENTS_NODES_MAX = 128;
 /* In a cluster of up to this many nodes, the series for each node are created before their first increment. */
-#define FAILOVER_EVENTS_PRESET_MAX 12
+constexpr int FAILOVER_EVENTS_PRESET_MAX = 12;
 
 struct failover_events {
         const char *node; /* Name of this node; borrowed. */

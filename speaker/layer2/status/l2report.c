@@ -14,10 +14,10 @@
 #include "speaker/layer2/status/kernel_arp.h"
 
 /* Delay for a conflict at the first use of a VIP, because the Service is down until the controller reads it. */
-#define FIRST_USE_DEBOUNCE_MS 200
+constexpr int FIRST_USE_DEBOUNCE_MS = 200;
 /* arp_ignore is polled, because the kernel sends no notification when it changes. */
-#define KERNEL_CHECK_MS 30000
-#define SUBNETS_MAX     16
+constexpr int KERNEL_CHECK_MS = 30000;
+constexpr int SUBNETS_MAX = 16;
 
 enum l2report_section {
         SECTION_IFACES,

@@ -10,7 +10,7 @@
 
 /* Maximum number of addresses checked. A sample is enough, because kube-ipvs0 has either all Service
  * addresses or none. */
-#define STRICTARP_MAX 64
+constexpr int STRICTARP_MAX = 64;
 
 /* The addresses found by one check, each with the interface that has it. Must be zero-initialized. */
 struct strictarp {

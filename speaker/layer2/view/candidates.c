@@ -11,8 +11,8 @@
 
 #include "speaker/layer2/view/internal.h"
 
-#define N_BY_RANK  (CANDIDATE_LIST_MAX / 2)
-#define N_BY_REACH (CANDIDATE_LIST_MAX - N_BY_RANK)
+constexpr int N_BY_RANK = CANDIDATE_LIST_MAX / 2;
+constexpr int N_BY_REACH = CANDIDATE_LIST_MAX - N_BY_RANK;
 
 static_assert(CANDIDATE_LIST_MAX <= ELECT_CANDIDATES_MAX, "the election must fill a candidate list");
 

@@ -10,7 +10,7 @@
 #include "common/base/alloc.h"
 #include "common/election/fitness.h"
 
-#define REMOVED_MAX 32
+constexpr int REMOVED_MAX = 32;
 
 struct link_health_entry {
         struct link_state_iface link; /* A copy whose subnets point into this module's own allocation. */

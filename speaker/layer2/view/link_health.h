@@ -11,8 +11,8 @@
 #include "common/base/ip.h"
 #include "speaker/layer2/shared/link_state.h"
 
-#define LINK_HEALTH_DEBOUNCE_MS 3000
-#define LINK_HEALTH_RETAIN_MS   300000
+constexpr int LINK_HEALTH_DEBOUNCE_MS = 3000;
+constexpr int LINK_HEALTH_RETAIN_MS = 300000;
 
 /* Zero-initialize before use. Until the first link_health_set(), every VIP counts as usable. */
 struct link_health {

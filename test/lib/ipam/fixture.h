@@ -29,10 +29,10 @@
 #include "common/ipam/plan.h"
 #include "common/ipam/reclaim/target.h"
 
-#define IPAM_FIXTURE_POOLS_MAX 96
-#define IPAM_FIXTURE_SVCS_MAX  2048
-#define IPAM_FIXTURE_NS_MAX    16
-#define IPAM_FIXTURE_NODES_MAX 64
+constexpr int IPAM_FIXTURE_POOLS_MAX = 96;
+constexpr int IPAM_FIXTURE_SVCS_MAX = 2048;
+constexpr int IPAM_FIXTURE_NS_MAX = 16;
+constexpr int IPAM_FIXTURE_NODES_MAX = 64;
 
 struct ipam_fixture_pool {
         char *name;

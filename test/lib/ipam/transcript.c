@@ -9,10 +9,10 @@
 #include "common/base/alloc.h"
 #include "test/lib/files.h"
 
-#define TITLE      "== "
-#define INDENT     "    "
-#define CONTINUED  INDENT INDENT INDENT
-#define OUTPUT_MAX 140 /* A longer line of output is wrapped at a space. */
+#define TITLE     "== "
+#define INDENT    "    "
+#define CONTINUED INDENT INDENT INDENT
+constexpr int OUTPUT_MAX = 140; /* A longer line of output is wrapped at a space. */
 
 /* A file that cannot be opened counts as empty. */
 static void read_text(struct buf *ret, const char *path)

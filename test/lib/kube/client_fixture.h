@@ -11,7 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define REQUESTS_MAX 64
+constexpr int REQUESTS_MAX = 64;
 
 struct request_result { /* Records what the callbacks of one request received. */
         unsigned n_done, n_opened;

@@ -12,7 +12,7 @@
 #include "controller/status/patch.h"
 #include "test/lib/kube/fake_http.h"
 
-#define SEG_MAX 16
+constexpr int SEG_MAX = 16;
 
 struct entry { /* One stored object. */
         char resource[64];

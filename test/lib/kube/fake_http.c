@@ -12,7 +12,7 @@
 
 #include "test/lib/clock.h"
 
-#define TIMEOUT_MS 20000
+constexpr int TIMEOUT_MS = 20000;
 
 struct fake_conn {
         uv_tcp_t tcp;

@@ -10,7 +10,7 @@
 #include "common/kube/kube.h"
 #include "test/lib/kube/fake_http.h"
 
-#define WATCHES_MAX 64
+constexpr int WATCHES_MAX = 64;
 
 struct item {
         struct item *next;

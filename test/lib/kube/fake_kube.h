@@ -12,7 +12,7 @@
 #include "common/base/base.h"
 
 /* A status for fake_kube_fail(): 403 with the message of an admission webhook. */
-#define FAKE_KUBE_WEBHOOK_403 (-403)
+constexpr int FAKE_KUBE_WEBHOOK_403 = -403;
 
 struct fake_kube;
 struct kube;

@@ -13,10 +13,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#define NAMES  12 /* The objects are named n0 to n11. */
-#define LOG    4096
-#define CONNS  256
-#define SCRIPT 32
+constexpr int NAMES = 12; /* The objects are named n0 to n11. */
+constexpr int LOG = 4096;
+constexpr int CONNS = 256;
+constexpr int SCRIPT = 32;
 
 struct change {
         unsigned rv;

@@ -10,7 +10,7 @@
 #include "common/base/ip.h"
 #include "test/lib/metallb/objects.h"
 
-#define REFERENCE_ROUTES_MAX 256
+constexpr int REFERENCE_ROUTES_MAX = 256;
 
 struct reference_speaker { /* Set `node`, and zero the rest. */
         const char *node;

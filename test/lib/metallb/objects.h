@@ -3,7 +3,7 @@
 /* objects - the objects of a small cluster as JSON, which the model of MetalLB and the speaker's code both read. */
 #include "common/base/json.h"
 
-#define REFERENCE_OBJECTS_MAX 8 /* Of one kind. */
+constexpr int REFERENCE_OBJECTS_MAX = 8; /* Of one kind. */
 
 enum reference_kind {
         REFERENCE_POOLS,

@@ -8,7 +8,7 @@
 
 #include "common/api/l2adv.h"
 
-#define LONGEST_DELAY_MS 10000 /* The old ranges of a pool stay for this long. */
+constexpr int LONGEST_DELAY_MS = 10000; /* The old ranges of a pool stay for this long. */
 
 void subject_init(struct subject *s, const char *node)
 {

@@ -8,10 +8,10 @@
 
 #include "common/base/buf.h"
 
-#define N_POOLS    3
-#define N_ADVS     3
-#define N_PEERS    2
-#define N_SERVICES 4
+constexpr int N_POOLS = 3;
+constexpr int N_ADVS = 3;
+constexpr int N_PEERS = 2;
+constexpr int N_SERVICES = 4;
 
 #define MATCH(field, key, value) "'" field "Selectors':[{'matchLabels':{'" key "':'" value "'}}],"
 #define BAD_SELECTOR(field) "'" field "Selectors':[{'matchExpressions':[{'key':'zone','operator':'In'}]}],"

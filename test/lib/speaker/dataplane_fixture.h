@@ -6,8 +6,8 @@
 #include "speaker/layer2/dataplane/thread.h"
 #include "test/lib/speaker/lan.h"
 
-#define DATAPLANE_FIXTURE_TIMEOUT_MS \
-        20000 /* A safety limit. The awaited conditions normally hold within milliseconds. */
+/* A safety limit. The awaited conditions normally hold within milliseconds. */
+constexpr int DATAPLANE_FIXTURE_TIMEOUT_MS = 20000;
 
 struct dataplane_fixture {
         uv_loop_t loop;

@@ -4,9 +4,9 @@
  * VIP, and the nodes have the speaker's default failback delay. */
 #include "test/lib/speaker/failover_test.h"
 
-#define V6       "fd00::1"
-#define BOTH     A "=n0,n1,n2 " V6 "=n0,n1,n2"
-#define DELAY_MS 30000
+#define V6   "fd00::1"
+#define BOTH A "=n0,n1,n2 " V6 "=n0,n1,n2"
+constexpr int DELAY_MS = 30000;
 
 /* Starts the nodes with the default failback delay, and lets the first delay pass. */
 static inline void start(void)

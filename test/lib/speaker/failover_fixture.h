@@ -11,9 +11,9 @@
  * nodes are not measured. */
 #include "speaker/layer2/failover/failover.h"
 
-#define FAILOVER_FIXTURE_NODES 12
-#define FAILOVER_FIXTURE_VIPS  64 /* Only this many VIPs are measured, or served by a mute speaker. */
-#define FAILOVER_FIXTURE_PORT  80
+constexpr int FAILOVER_FIXTURE_NODES = 12;
+constexpr int FAILOVER_FIXTURE_VIPS = 64; /* Only this many VIPs are measured, or served by a mute speaker. */
+constexpr int FAILOVER_FIXTURE_PORT = 80;
 
 /* The hosts on the LAN that are not nodes. Their numbers follow the node indexes. */
 enum { FAILOVER_FIXTURE_FOREIGN = FAILOVER_FIXTURE_NODES, FAILOVER_FIXTURE_GATEWAY };

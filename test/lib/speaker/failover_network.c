@@ -9,12 +9,12 @@
 #include "common/base/alloc.h"
 #include "common/base/rng.h"
 
-#define IFINDEX        2
-#define GOSSIP_PORT    7946
-#define API_MS         5
-#define API_TIMEOUT_MS 1000
-#define FOREIGN        FAILOVER_FIXTURE_FOREIGN
-#define GATEWAY        FAILOVER_FIXTURE_GATEWAY
+constexpr int IFINDEX = 2;
+constexpr int GOSSIP_PORT = 7946;
+constexpr int API_MS = 5;
+constexpr int API_TIMEOUT_MS = 1000;
+constexpr int FOREIGN = FAILOVER_FIXTURE_FOREIGN;
+constexpr int GATEWAY = FAILOVER_FIXTURE_GATEWAY;
 
 static const uint8_t *mac_of(const struct failover_fixture *w, int host)
 {

@@ -7,7 +7,7 @@
 
 #define A "10.0.0.1" /* The first VIP of most tests. */
 /* A node that stops forwarding loses its VIPs within this time. */
-#define NOT_FORWARDING_MS 7000
+constexpr int NOT_FORWARDING_MS = 7000;
 
 static struct failover_fixture w;
 

@@ -7,8 +7,8 @@
 
 #include "speaker/layer2/memberlist/transport.h"
 
-#define LOOPBACK_MEMBERS_MAX  32
-#define LOOPBACK_MEMBERS_PORT 7946
+constexpr int LOOPBACK_MEMBERS_MAX = 32;
+constexpr int LOOPBACK_MEMBERS_PORT = 7946;
 
 struct loopback_members_node {
         struct memberlist *g; /* nullptr if the member is closed or was never opened. */

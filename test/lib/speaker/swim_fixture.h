@@ -6,7 +6,7 @@
 #include "common/base/buf.h"
 #include "speaker/layer2/memberlist/swim/swim.h"
 
-#define SWIM_FIXTURE_RECORD_MAX 4096
+constexpr int SWIM_FIXTURE_RECORD_MAX = 4096;
 
 struct swim_fixture_msg { /* One message from a sent datagram. */
         struct memberlist_msg m;

@@ -9,7 +9,7 @@
 #include "common/api/service.h"
 #include "speaker/layer2/view/l2view.h"
 
-#define VIEW_SCRIPT_OBJECTS_MAX 400
+constexpr int VIEW_SCRIPT_OBJECTS_MAX = 400;
 
 enum view_script_kind {
         VIEW_SCRIPT_SERVICE,

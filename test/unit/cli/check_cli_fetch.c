@@ -16,7 +16,7 @@
 #include "test/lib/kube/fake_http.h"
 #include "test/unit/cli/fixture.h"
 
-#define URL_MAX 64
+constexpr int URL_MAX = 64;
 
 struct fake_cluster {
         const cJSON *objects;
@@ -175,9 +175,8 @@ static pid_t start_server(const char *objects, const char *denied, char url[stat
 
 /* ---- Fetching ---- */
 
-#define KINDS \
-        (1u << SNAP_SERVICE | 1u << SNAP_NODE | 1u << SNAP_POOL | 1u << SNAP_L2ADV | 1u << SNAP_L2STATUS | \
-                1u << SNAP_NAMESPACE | 1u << SNAP_POD | 1u << SNAP_WORKLOAD)
+constexpr unsigned KINDS = 1u << SNAP_SERVICE | 1u << SNAP_NODE | 1u << SNAP_POOL | 1u << SNAP_L2ADV |
+        1u << SNAP_L2STATUS | 1u << SNAP_NAMESPACE | 1u << SNAP_POD | 1u << SNAP_WORKLOAD;
 
 static void fetch_snapshot(
         struct snapshot *s, const char *objects, const char *denied, struct fetch_conf *conf)

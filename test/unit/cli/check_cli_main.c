@@ -14,8 +14,8 @@
 #include "test/lib/files.h"
 #include "test/unit/cli/fixture.h"
 
-#define ARGS_MAX 16
-#define OUT_MAX  65536
+constexpr int ARGS_MAX = 16;
+constexpr int OUT_MAX = 65536;
 
 /* A second Service called "web", in the namespace "services". It is appended to the saved cluster. */
 #define SERVICES \

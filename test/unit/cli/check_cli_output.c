@@ -9,7 +9,7 @@
 #include "common/base/yaml.h"
 #include "test/lib/unit.h"
 
-#define ARGS_MAX 20
+constexpr int ARGS_MAX = 20;
 
 static int split(char *args[static ARGS_MAX], char *line)
 {

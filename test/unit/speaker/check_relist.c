@@ -19,9 +19,9 @@
 #include "test/lib/speaker/dataplane_fixture.h"
 #include "test/lib/unit.h"
 
-#define SERVICES       5000 /* Each Service also has one EndpointSlice. */
-#define GAP_US         2000
-#define REQUESTED_VIPS 1000 /* Number of distinct VIPs that the client requests. */
+constexpr int SERVICES = 5000; /* Each Service also has one EndpointSlice. */
+constexpr int GAP_US = 2000;
+constexpr int REQUESTED_VIPS = 1000; /* Number of distinct VIPs that the client requests. */
 
 struct fixture {
         uv_loop_t loop;

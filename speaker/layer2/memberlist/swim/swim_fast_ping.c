@@ -13,20 +13,22 @@
  * both sides of a healed partition refute in the same way. */
 #include "speaker/layer2/memberlist/swim/swim_internal.h"
 
-#define VSN_PMAX 1
-#define PMAX_CRC 5
+constexpr int VSN_PMAX = 1;
+constexpr int PMAX_CRC = 5;
 /* Delay from an ack by a dead target to the next ping, which prompts the target's refutation. */
-#define HEAL_PING_DELAY_MS 20
+constexpr int HEAL_PING_DELAY_MS = 20;
 /* maximum consecutive pings that are sent early after acks by a dead target */
-#define HEAL_QUICK_PINGS            3
-#define HEAL_PER_TARGET_INTERVAL_MS 1000 /* minimum time between push/pulls with the same dead target */
-#define HEAL_GLOBAL_INTERVAL_MS     100 /* minimum time between push/pulls with any dead targets */
-#define IN_FLIGHT_MAX               4096
-#define RTT_SHIFT                   3
-#define RTT_DECREASE_DIVISOR 8 /* A shorter round-trip sample moves the estimate by 1/8 of the difference. */
+constexpr int HEAL_QUICK_PINGS = 3;
+/* minimum time between push/pulls with the same dead target */
+constexpr int HEAL_PER_TARGET_INTERVAL_MS = 1000;
+constexpr int HEAL_GLOBAL_INTERVAL_MS = 100; /* minimum time between push/pulls with any dead targets */
+constexpr int IN_FLIGHT_MAX = 4096;
+constexpr int RTT_SHIFT = 3;
+/* A shorter round-trip sample moves the estimate by 1/8 of the difference. */
+constexpr int RTT_DECREASE_DIVISOR = 8;
 /* A longer sample moves the estimate by only 1/64, because a stall is more common than a lasting rise in
  * latency. */
-#define RTT_INCREASE_DIVISOR 64
+constexpr int RTT_INCREASE_DIVISOR = 64;
 
 static uint32_t timeout_of(const struct swim *s, const struct swim_fast_ping_target *target)
 {

@@ -17,7 +17,7 @@ static bool is_local_name(const struct swim *s, struct memberlist_bytes name)
         return name.n == s->self->hh.keylen && memcmp(name.p, s->self->name, name.n) == 0;
 }
 
-#define NOTIFY_INTERVAL_MS 1000
+constexpr int NOTIFY_INTERVAL_MS = 1000;
 
 /* Sends a suspect message to a member that pings us while it is marked dead or left, so that it can refute.
  * The member would not find out otherwise: gossip to dead members stops after a while, and members that left
@@ -110,7 +110,7 @@ void swim_handle_packet(
 
 /* ---- Push/pull ---- */
 
-#define VERSIONS 6
+constexpr int VERSIONS = 6;
 enum { PMIN, PMAX, PCUR, DMIN, DMAX, DCUR };
 
 /* The protocol and delegate version ranges that every member's current versions must lie in. */

@@ -25,16 +25,16 @@
 #include "speaker/layer2/memberlist/swim/swim_queue.h"
 #include "speaker/layer2/memberlist/swim/swim_suspicion.h"
 
-#define SWIM_NAME_MAX           255 /* maximum name length in bytes; Kubernetes allows 253 */
-#define SWIM_QUEUE_MAX          4096 /* maximum queued broadcasts */
-#define SWIM_RELAYS_MAX         1024 /* maximum pings in flight on behalf of other members */
-#define SWIM_PINGS_SLOTS        256
-#define SWIM_TOMBSTONES         64
-#define SWIM_COMPOUND_PARTS_MAX 255 /* a compound message stores its part count in one byte */
+constexpr int SWIM_NAME_MAX = 255; /* maximum name length in bytes; Kubernetes allows 253 */
+constexpr int SWIM_QUEUE_MAX = 4096; /* maximum queued broadcasts */
+constexpr int SWIM_RELAYS_MAX = 1024; /* maximum pings in flight on behalf of other members */
+constexpr int SWIM_PINGS_SLOTS = 256;
+constexpr int SWIM_TOMBSTONES = 64;
+constexpr int SWIM_COMPOUND_PARTS_MAX = 255; /* a compound message stores its part count in one byte */
 
 /* If more fast ping targets than this are unresponsive, the local link is the likely cause, and extra pings
  * are limited to avoid a packet storm. */
-#define UNRESPONSIVE_FEW 8
+constexpr int UNRESPONSIVE_FEW = 8;
 
 enum swim_timer_kind : uint8_t {
         SWIM_TIMER_PROBE, /* the next periodic probe */

@@ -286,8 +286,8 @@ void swim_nodes_shuffle(struct swim *s)
 
 /* Up to this many members, swim_nodes_pick() scans the whole table, because random draws would miss eligible
  * members too often. */
-#define PICK_SCAN_MAX 64
-#define PICK_DRAWS    300
+constexpr int PICK_SCAN_MAX = 64;
+constexpr int PICK_DRAWS = 300;
 
 struct pick_filter {
         bool (*eligible)(const struct swim *, const struct swim_node *);

@@ -5,9 +5,10 @@
  * A probe's timer fires twice: when the direct ack is overdue, and when the probe ends. */
 #include "speaker/layer2/memberlist/swim/swim_internal.h"
 
-#define VSN_PMAX    1
-#define PMAX_STREAM 3 /* A member supports TCP pings if its maximum protocol version is at least this. */
-#define PMAX_CRC    5
+constexpr int VSN_PMAX = 1;
+/* A member supports TCP pings if its maximum protocol version is at least this. */
+constexpr int PMAX_STREAM = 3;
+constexpr int PMAX_CRC = 5;
 
 /* ---- Probes ---- */
 

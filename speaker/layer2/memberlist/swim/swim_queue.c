@@ -8,7 +8,7 @@
 
 #include "common/base/alloc.h"
 
-#define RANK_NORMAL (UINT32_C(1) << 16) /* added to the transmit count of a non-urgent item */
+constexpr uint32_t RANK_NORMAL = 1 << 16; /* added to the transmit count of a non-urgent item */
 
 struct swim_queue_key {
         uint32_t rank;

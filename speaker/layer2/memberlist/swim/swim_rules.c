@@ -12,7 +12,7 @@
 #include "speaker/layer2/memberlist/swim/swim_internal.h"
 
 /* Minimum time between conflict events. The conflicting messages arrive with every gossip round. */
-#define CONFLICT_INTERVAL_MS 1000
+constexpr int CONFLICT_INTERVAL_MS = 1000;
 
 enum { VSN_PMIN, VSN_PMAX, VSN_PCUR, VSN_DMIN, VSN_DMAX, VSN_DCUR };
 

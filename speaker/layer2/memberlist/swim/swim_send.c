@@ -5,12 +5,12 @@
 
 #include "speaker/layer2/memberlist/swim/swim_internal.h"
 
-#define COMPOUND_HEADER_LEN 2 /* type byte and part count */
-#define COMPOUND_LEN_SIZE   2 /* size of each part's length field */
-#define VSN_PMAX            1
-#define PMAX_NACK           4
-#define PMAX_CRC            5
-#define INDIRECT_CHECKS_MAX 16
+constexpr int COMPOUND_HEADER_LEN = 2; /* type byte and part count */
+constexpr int COMPOUND_LEN_SIZE = 2; /* size of each part's length field */
+constexpr int VSN_PMAX = 1;
+constexpr int PMAX_NACK = 4;
+constexpr int PMAX_CRC = 5;
+constexpr int INDIRECT_CHECKS_MAX = 16;
 
 struct memberlist_msg swim_ping_msg(const struct swim *s, uint32_t seq, struct memberlist_bytes node)
 {
@@ -201,7 +201,7 @@ bool swim_is_alive(const struct swim *, const struct swim_node *n)
         return n->state == SWIM_ALIVE;
 }
 
-#define ROUND_NODES_MAX 32
+constexpr int ROUND_NODES_MAX = 32;
 
 void swim_gossip(struct swim *s)
 {

@@ -8,7 +8,7 @@
 #include "speaker/layer2/memberlist/swim/tuning.h"
 
 /* Maximum confirmations tracked. memberlist's profiles expect 2 (LAN) and 4 (WAN). */
-#define SWIM_SUSPICION_CONFIRM_MAX 16
+constexpr int SWIM_SUSPICION_CONFIRM_MAX = 16;
 
 struct swim_suspicion {
         uint64_t since_ms;

@@ -10,8 +10,8 @@
 #include "common/base/alloc.h"
 #include "speaker/layer2/memberlist/swim/swim_internal.h"
 
-#define DEAD_INTERVAL_MIN_MS 200 /* minimum time between two pings to a dead target */
-#define QUICK_RETRIES        3 /* After a miss, pings use QUICK_RETRY_MS until this many were missed. */
+constexpr int DEAD_INTERVAL_MIN_MS = 200; /* minimum time between two pings to a dead target */
+constexpr int QUICK_RETRIES = 3; /* After a miss, pings use QUICK_RETRY_MS until this many were missed. */
 /* The interval of those quick retries, as a fraction of the ack timeout. */
 #define QUICK_RETRY_MS(ms) ((ms) * 3 / 4)
 

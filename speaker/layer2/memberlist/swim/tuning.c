@@ -46,7 +46,7 @@ const struct tuning tuning_wan = {
         .compress = true,
 };
 
-#define DAY_MS 86400000
+constexpr int DAY_MS = 86400000;
 
 /* Parses a duration such as "300ms", "1.5h" or "2h45m" like Go's time.ParseDuration, rounding up to whole
  * milliseconds. The maximum is one day. */

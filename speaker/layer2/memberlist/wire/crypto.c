@@ -10,7 +10,8 @@
 
 #include "common/base/alloc.h"
 
-#define PAD_BLOCK_LEN 16 /* Encryption version 0 pads to whole blocks, always adding 1 to 16 bytes. */
+/* Encryption version 0 pads to whole blocks, always adding 1 to 16 bytes. */
+constexpr int PAD_BLOCK_LEN = 16;
 
 void memberlist_cipher_reset(struct memberlist_cipher *c)
 {

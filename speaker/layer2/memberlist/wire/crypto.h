@@ -10,9 +10,9 @@
 #include "common/base/buf.h"
 #include "speaker/layer2/memberlist/wire/keyring.h"
 
-#define MEMBERLIST_NONCE_LEN       12
-#define MEMBERLIST_TAG_LEN         16
-#define MEMBERLIST_CRYPTO_OVERHEAD (1 + MEMBERLIST_NONCE_LEN + MEMBERLIST_TAG_LEN)
+constexpr int MEMBERLIST_NONCE_LEN = 12;
+constexpr int MEMBERLIST_TAG_LEN = 16;
+constexpr int MEMBERLIST_CRYPTO_OVERHEAD = 1 + MEMBERLIST_NONCE_LEN + MEMBERLIST_TAG_LEN;
 
 /* Additional authenticated data, which the tag covers but the ciphertext does not contain: the stream header,
  * then the cluster's label (see packet.h). */

@@ -6,7 +6,7 @@
  * in error messages or logs. */
 #include "common/base/base.h"
 
-#define KEYRING_MAX 8
+constexpr int KEYRING_MAX = 8;
 
 struct keyring_key {
         uint8_t bytes[32];

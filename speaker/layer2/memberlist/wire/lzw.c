@@ -7,12 +7,12 @@
 #include <errno.h>
 #include <string.h>
 
-#define CLEAR     256
-#define END       257
-#define WIDTH_MIN 9
-#define WIDTH_MAX 12
-#define CODES     (1 << WIDTH_MAX)
-#define SLOTS     (1 << 13) /* twice the number of codes, to keep hash probes short */
+constexpr int CLEAR = 256;
+constexpr int END = 257;
+constexpr int WIDTH_MIN = 9;
+constexpr int WIDTH_MAX = 12;
+constexpr int CODES = 1 << WIDTH_MAX;
+constexpr int SLOTS = 1 << 13; /* twice the number of codes, to keep hash probes short */
 
 /* ---- Encoder ---- */
 
@@ -98,7 +98,7 @@ void lzw_encode(struct buf *out, const uint8_t *bytes, size_t n)
 
 /* ---- Decoder ---- */
 
-#define NONE CODES
+constexpr int NONE = CODES;
 
 struct lzw_decoder {
         const uint8_t *p, *end;

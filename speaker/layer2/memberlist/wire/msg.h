@@ -16,11 +16,11 @@
 #include "common/base/buf.h"
 #include "common/base/err.h"
 
-#define MEMBERLIST_META_MAX      512
-#define MEMBERLIST_VSN_LEN       6
-#define MEMBERLIST_PUSH_PULL_MAX 20971520 /* maximum bytes in a push/pull or user message */
-#define MEMBERLIST_NODES_MAX     1048576 /* maximum entries in a push/pull message */
-#define MEMBERLIST_PACKET_MAX    65507 /* maximum bytes in a datagram */
+constexpr int MEMBERLIST_META_MAX = 512;
+constexpr int MEMBERLIST_VSN_LEN = 6;
+constexpr int MEMBERLIST_PUSH_PULL_MAX = 20971520; /* maximum bytes in a push/pull or user message */
+constexpr int MEMBERLIST_NODES_MAX = 1048576; /* maximum entries in a push/pull message */
+constexpr int MEMBERLIST_PACKET_MAX = 65507; /* maximum bytes in a datagram */
 
 enum memberlist_msg_type {
         MEMBERLIST_MSG_PING = 0,

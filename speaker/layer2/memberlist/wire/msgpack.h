@@ -11,7 +11,7 @@
 #include "speaker/layer2/memberlist/wire/msg.h"
 
 /* Maximum values in one struct, including nested values. memberlist sends at most 20. */
-#define MEMBERLIST_UNPACK_VALUES_MAX 1024
+constexpr int MEMBERLIST_UNPACK_VALUES_MAX = 1024;
 
 enum memberlist_field_type {
         MEMBERLIST_FIELD_BYTES, /* struct memberlist_bytes, from raw, str or bin */

@@ -10,12 +10,12 @@
 #include "speaker/layer2/memberlist/wire/crypto.h"
 #include "speaker/layer2/memberlist/wire/lzw.h"
 
-#define CRC_LEN           5 /* type byte and CRC-32 */
-#define STREAM_HEADER_LEN 5 /* type byte and length */
-#define COMPOUND_LEN_SIZE 2 /* size of each part's length field in a compound message */
+constexpr int CRC_LEN = 5; /* type byte and CRC-32 */
+constexpr int STREAM_HEADER_LEN = 5; /* type byte and length */
+constexpr int COMPOUND_LEN_SIZE = 2; /* size of each part's length field in a compound message */
 /* Shorter datagrams, such as pings and acks, are not compressed. LZW's wider codes and the 13 to 15 bytes of
  * a compress message outweigh nearly all that can be saved in them. */
-#define COMPRESS_MIN_LEN         128
+constexpr int COMPRESS_MIN_LEN = 128;
 #define STREAM_ERR_TOO_LARGE     "Remote node state is larger than limit (20971520)"
 #define STREAM_ERR_NOT_ENCRYPTED "Encryption is configured but remote state is not encrypted"
 #define STREAM_ERR_ENCRYPTED     "Remote state is encrypted and encryption is not configured"

@@ -10,10 +10,10 @@
 #include "speaker/layer2/memberlist/wire/keyring.h"
 #include "speaker/layer2/memberlist/wire/msg.h"
 
-#define PACKET_NONCE_LEN   12
-#define PACKET_LABEL_MAX   255
-#define PACKET_PLAIN_MAX   (1 << 20) /* maximum decompressed size of a datagram, in bytes */
-#define PACKET_NESTING_MAX 4 /* maximum nesting depth of compound and compress messages */
+constexpr int PACKET_NONCE_LEN = 12;
+constexpr int PACKET_LABEL_MAX = 255;
+constexpr int PACKET_PLAIN_MAX = 1 << 20; /* maximum decompressed size of a datagram, in bytes */
+constexpr int PACKET_NESTING_MAX = 4; /* maximum nesting depth of compound and compress messages */
 
 struct memberlist_cipher;
 
@@ -84,4 +84,4 @@ struct packet_stream { /* Parser state of one stream. Initialise it to zero, exc
 int packet_decode_stream(struct memberlist_bytes *ret_plain, const struct packet_conf *c,
         struct packet_stream *s, const uint8_t *bytes, size_t n, struct buf *scratch,
         const char **ret_error) MUST_CHECK;
-#define PACKET_STREAM_MAX (MEMBERLIST_PUSH_PULL_MAX + 1024)
+constexpr int PACKET_STREAM_MAX = MEMBERLIST_PUSH_PULL_MAX + 1024;

@@ -3,7 +3,7 @@
 #include "common/base/ip_index.h"
 #include "test/lib/unit.h"
 
-#define RANGES_MAX 40
+constexpr int RANGES_MAX = 40;
 
 static struct ip_range ranges[RANGES_MAX];
 

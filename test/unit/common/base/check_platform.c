@@ -12,7 +12,7 @@
 #include "controller/webhook/cert.h"
 #include "test/lib/unit.h"
 
-#define YEAR_2100 4102444800 /* Friday, January 1, 2100. */
+constexpr int64_t YEAR_2100 = 4102444800; /* Friday, January 1, 2100. */
 
 TEST(time_and_offsets_have_64_bits)
 {

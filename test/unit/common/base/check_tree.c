@@ -52,7 +52,7 @@ static int checked_height(const struct tree_node *n, const struct tree_node *par
         return 1 + MAX(l, r);
 }
 
-#define N_KEYS 160
+constexpr int N_KEYS = 160;
 
 static void check_against_reference(const struct tree *t, struct elem *all)
 {

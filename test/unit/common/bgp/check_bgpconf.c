@@ -15,7 +15,7 @@
 #define SELECT(field, value) "'" field "Selectors':[{'matchLabels':{'is':'" value "'}}]"
 #define ALIAS(name, value)   "'communities':[{'name':'" name "','value':'" value "'}]"
 #define GONE                 "'communities':['gone']"
-#define OBJECTS_MAX          80
+constexpr int OBJECTS_MAX = 80;
 
 static struct {
         struct object *objects[BGPCONF_N_KINDS][OBJECTS_MAX], *pool, *secret;

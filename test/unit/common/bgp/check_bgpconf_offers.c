@@ -11,8 +11,8 @@
 #include "test/lib/literal.h"
 #include "test/lib/unit.h"
 
-#define OBJECTS_MAX 8
-#define STEPS_MAX   10
+constexpr int OBJECTS_MAX = 8;
+constexpr int STEPS_MAX = 10;
 
 enum action { END, PUT, DELETE, NODE, WAIT, RESTART, EXPECT };
 enum { POOLS = BGPCONF_N_KINDS, N_KINDS };

@@ -16,7 +16,7 @@
 #include "test/lib/kube/objects.h"
 #include "test/lib/unit.h"
 
-#define N_MAX 8
+constexpr int N_MAX = 8;
 
 /* The objects of one test case. add_object() builds each object from one line: a keyword (node, pool, ad,
  * slice, svc, pod or state) followed by a fragment of the object. The line "pods" marks the Pod list as

@@ -9,7 +9,7 @@
 #include "common/election/elect.h"
 #include "test/lib/unit.h"
 
-#define MAX_NODES 70 /* Large enough to need more than one bitmap word. */
+constexpr int MAX_NODES = 70; /* Large enough to need more than one bitmap word. */
 
 /* ---- Known-answer vectors ---- */
 

@@ -5,8 +5,8 @@
 #include "common/election/fitness.h"
 #include "test/lib/unit.h"
 
-#define N_MAX    5
-#define NO_OWNER SIZE_MAX
+constexpr int N_MAX = 5;
+constexpr size_t NO_OWNER = SIZE_MAX;
 
 #define NODE(f)           { .fitness = FITNESS_##f, .member = true, .reachable = true }
 #define HELD(f)           { .fitness = FITNESS_##f, .held = true, .member = true, .reachable = true }

@@ -5,9 +5,9 @@
 #include "test/lib/kube/objects.h"
 #include "test/lib/unit.h"
 
-#define NOON_MS  INT64_C(1767268800000) /* 2026-01-01T12:00:00Z */
-#define START_MS 500000
-#define NEVER    UINT64_MAX
+constexpr int64_t NOON_MS = 1767268800000; /* 2026-01-01T12:00:00Z */
+constexpr int START_MS = 500000;
+constexpr uint64_t NEVER = UINT64_MAX;
 #define CONDITION(status, reason, message, time) \
         "\"status\":\"" status "\",\"reason\":\"" reason "\",\"message\":\"" message \
         "\",\"lastTransitionTime\":\"2026-01-01T" time "Z\""

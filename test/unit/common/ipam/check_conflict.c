@@ -27,7 +27,7 @@
 #include "test/lib/ipam/fixture.h"
 #include "test/lib/unit.h"
 
-#define START_S 1767323045 /* 2026-01-02T03:04:05Z */
+constexpr int START_S = 1767323045; /* 2026-01-02T03:04:05Z */
 
 static struct ipam_fixture w;
 static struct conflict_report reports[16];

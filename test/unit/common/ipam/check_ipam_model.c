@@ -30,7 +30,7 @@
 #include "test/lib/ipam/model.h"
 #include "test/lib/unit.h"
 
-#define LOG_LINES 24
+constexpr int LOG_LINES = 24;
 
 struct run {
         struct ipam_fixture w;

@@ -12,7 +12,7 @@
 
 /* Older versions always wait for the resolver; see docs/development/building.md. */
 #define CAN_ABANDON_LOOKUPS CURL_AT_LEAST_VERSION(7, 87, 0)
-#define HANG_MS             20000
+constexpr int HANG_MS = 20000;
 
 static atomic_bool hangs, has_timed_out;
 static atomic_uint n_started, n_finished;

@@ -11,7 +11,7 @@
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
 
-#define WALL 1700000000000000000u /* 2023-11-14T22:13:20Z in nanoseconds. */
+constexpr uint64_t WALL = 1700000000000000000u; /* 2023-11-14T22:13:20Z in nanoseconds. */
 
 static const struct event_object service = { "v1", "Service", "shop", "web", "uid-1" };
 

@@ -5,7 +5,7 @@
 #include "common/runtime/procstat.h"
 #include "test/lib/unit.h"
 
-#define MIB (1u << 20)
+constexpr unsigned MIB = 1 << 20;
 
 TEST(trim_is_due_after_growth_stops)
 {

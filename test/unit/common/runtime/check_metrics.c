@@ -276,7 +276,7 @@ struct shared {
         struct series *count;
 };
 
-#define ROUNDS 20000
+constexpr int ROUNDS = 20000;
 
 static void *count_thread(void *arg)
 {

@@ -10,7 +10,7 @@
 #include "common/base/err.h"
 #include "test/lib/unit.h"
 
-#define SIZE 20000 /* A pipe's content of this size takes several allocations. */
+constexpr int SIZE = 20000; /* A pipe's content of this size takes several allocations. */
 
 static char content[SIZE];
 

@@ -7,7 +7,7 @@
 #include "test/lib/kube/objects.h"
 #include "test/lib/unit.h"
 
-#define SLICES_MAX 4
+constexpr int SLICES_MAX = 4;
 
 #define SLICE_IN(ns, service, family, endpoints) \
         "{'metadata':{'name':'s','namespace':'" ns "','labels':{'kubernetes.io/service-name':'" service \

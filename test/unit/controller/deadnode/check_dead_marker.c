@@ -14,8 +14,8 @@
 #include "test/lib/speaker/lan.h"
 #include "test/lib/unit.h"
 
-#define N_PODS    20
-#define IN_FLIGHT 8
+constexpr int N_PODS = 20;
+constexpr int IN_FLIGHT = 8;
 #define SILENT_IP "192.0.2.9"
 
 static struct {

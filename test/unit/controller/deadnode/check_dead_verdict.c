@@ -6,7 +6,7 @@
 #include "controller/deadnode/verdict.h"
 #include "test/lib/unit.h"
 
-#define NOW_MS 1000000
+constexpr int NOW_MS = 1000000;
 
 /* Each case differs from a dead node in a cluster of three, whose Lease has the revision 10. */
 static const struct {

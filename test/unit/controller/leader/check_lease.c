@@ -11,7 +11,7 @@
 #include "controller/leader/lease.h"
 #include "test/lib/unit.h"
 
-#define WALL_US 1763776000123456
+constexpr int64_t WALL_US = 1763776000123456;
 
 /* A model API server that stores one Lease with optimistic locking. */
 struct server {
@@ -384,7 +384,7 @@ TEST(unreachable_server_is_retried_once_a_second)
 
 /* ---- simulation ---- */
 
-#define N_PROCESSES 3
+constexpr int N_PROCESSES = 3;
 
 struct sim_request { /* One request in flight. */
         bool active;

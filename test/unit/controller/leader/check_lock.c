@@ -11,9 +11,9 @@
 #include "controller/leader/lock.h"
 #include "test/lib/unit.h"
 
-#define WALL_US 1763776000123456
-#define N       3
-#define STEP    5
+constexpr int64_t WALL_US = 1763776000123456;
+constexpr int N = 3;
+constexpr int STEP = 5;
 
 /* ROLE_NONE denies everything, like an API server that has just started. */
 enum role { ROLE_METALLB_C, ROLE_UPSTREAM, ROLE_UPSTREAM_0_14, ROLE_NONE };

@@ -9,7 +9,7 @@
 #include "test/lib/kube/controller_fixture.h"
 #include "test/lib/unit.h"
 
-#define SERVICES 200
+constexpr int SERVICES = 200;
 
 static const char *announced_reason(const struct controller_fixture *s, unsigned i)
 {

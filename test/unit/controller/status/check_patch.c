@@ -7,7 +7,7 @@
 #include "controller/status/patch.h"
 #include "test/lib/unit.h"
 
-#define NOW_S    1763776000
+constexpr int NOW_S = 1763776000;
 #define NOW_TEXT "2025-11-22T01:46:40Z"
 
 #define OLD_ANNOTATION "the annotation of the old prefix goes"

@@ -14,7 +14,7 @@
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
 
-#define JOBS 40
+constexpr int JOBS = 40;
 
 struct fixture {
         uv_loop_t loop;

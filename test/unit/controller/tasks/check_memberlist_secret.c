@@ -9,7 +9,7 @@
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
 
-#define N_REQUESTS 3 /* List the Secret, get the Deployment, create the Secret. */
+constexpr int N_REQUESTS = 3; /* List the Secret, get the Deployment, create the Secret. */
 
 struct fixture {
         uv_loop_t loop;

@@ -17,10 +17,10 @@
 #include "test/lib/kube/objects.h"
 #include "test/lib/unit.h"
 
-#define DNS  "metallb-webhook-service.metallb-system.svc"
-#define NOW  1800000000
-#define DAY  86400
-#define YEAR (365LL * DAY)
+#define DNS "metallb-webhook-service.metallb-system.svc"
+constexpr int NOW = 1800000000;
+constexpr int DAY = 86400;
+constexpr int64_t YEAR = 365LL * DAY;
 
 static const struct cert_params params = { .dns = DNS, .now_s = NOW, .lifetime_s = YEAR };
 

@@ -265,7 +265,7 @@ static void run_both(struct logged_rotator *s, uv_loop_t *other, int64_t behind_
         }
 }
 
-#define DISTANT_RUN_S 35 /* Includes a periodic check of each controller. */
+constexpr int DISTANT_RUN_S = 35; /* Includes a periodic check of each controller. */
 
 static const struct {
         int64_t behind_s;

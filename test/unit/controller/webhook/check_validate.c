@@ -26,7 +26,7 @@
 #define COMMUNITIES "/validate-metallb-io-v1beta1-community"
 #define BFD         "/validate-metallb-io-v1beta1-bfdprofile"
 #define PEERS       "/validate-metallb-io-v1beta2-bgppeer"
-#define OBJECTS_MAX 16
+constexpr int OBJECTS_MAX = 16;
 
 /* ---- cluster fixture ---- */
 

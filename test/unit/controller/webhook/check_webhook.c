@@ -31,8 +31,8 @@
 #define DNS            "hook.lb.svc"
 #define WEBHOOK_CONFIG "metallb-webhook-configuration"
 #define CRD            "bgppeers.metallb.io"
-#define LIFETIME_S     (365LL * 86400)
-#define POOLS          "/validate-metallb-io-v1beta1-ipaddresspool"
+constexpr int64_t LIFETIME_S = 365LL * 86400;
+#define POOLS "/validate-metallb-io-v1beta1-ipaddresspool"
 
 static struct cert_set valid_certs; /* Generated once, because key generation is slow. */
 

@@ -10,7 +10,7 @@
 #define TERMINATED     "'state':{'terminated':{'exitCode':137}}"
 #define WAITING(why)   "'state':{'waiting':{'reason':'" why "'}}"
 #define HAS_ENDED_ONCE ",'lastState':{'terminated':{}}"
-#define STARTED_S      1767225600 /* 2026-01-01 */
+constexpr int STARTED_S = 1767225600; /* 2026-01-01 */
 #define POD(uid, year, meta, phase, state) \
         "{'metadata':{'name':'p','uid':'" uid "','creationTimestamp':'" year "-01-01T00:00:00Z'" meta "}," \
         "'spec':{'containers':[{'name':'speaker'}]},'status':{'phase':'" phase "'," \

@@ -9,7 +9,7 @@
 
 #include "test/lib/unit.h"
 
-#define NOW    1735689600
+constexpr int NOW = 1735689600;
 #define PREFIX "metallb-speaker-starts 1 "
 
 static const struct {

@@ -11,7 +11,7 @@
 #include "test/lib/speaker/router_link.h"
 #include "test/lib/unit.h"
 
-#define STEP_MS 100
+constexpr int STEP_MS = 100;
 
 static struct bfd_settings settings;
 static struct bfd_target target;

@@ -9,8 +9,8 @@
 #include "test/lib/hex.h"
 #include "test/lib/unit.h"
 
-#define START_MS 100000
-#define TIMERS   "000493e0 000186a0 0000c350"
+constexpr int START_MS = 100000;
+#define TIMERS "000493e0 000186a0 0000c350"
 
 static struct bfd_settings settings;
 static struct bfd_session s;

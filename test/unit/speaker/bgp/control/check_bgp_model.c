@@ -15,11 +15,11 @@
 #include "test/lib/metallb/walk.h"
 #include "test/lib/unit.h"
 
-#define NODE    "n1"
-#define N_WALKS 2000
+#define NODE "n1"
+constexpr int N_WALKS = 2000;
 /* A step has up to three changes. Every 16th walk is a long one. */
-#define SHORT_WALK_STEPS 3
-#define LONG_WALK_STEPS  40
+constexpr int SHORT_WALK_STEPS = 3;
+constexpr int LONG_WALK_STEPS = 40;
 
 static struct fixture {
         unsigned seed;

@@ -9,8 +9,8 @@
 #include "test/lib/metallb/subject.h"
 #include "test/lib/unit.h"
 
-#define N_NODES 3
-#define N_STEPS 100
+constexpr int N_NODES = 3;
+constexpr int N_STEPS = 100;
 
 static const char *const files[] = { "test/recordings/walk-1.jsonl", "test/recordings/walk-2.jsonl" };
 static const char *const nodes[N_NODES] = { "n1", "n2", "n3" };

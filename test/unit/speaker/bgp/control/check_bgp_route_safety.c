@@ -13,10 +13,10 @@
 #include "test/lib/kube/objects.h"
 #include "test/lib/unit.h"
 
-#define STEPS    300
-#define N        3 /* Objects of each kind, Services and communities. */
-#define N_IPS    2
-#define EVERYONE N /* Instead of the number of a peer or a Service. */
+constexpr int STEPS = 300;
+constexpr int N = 3; /* Objects of each kind, Services and communities. */
+constexpr int N_IPS = 2;
+constexpr int EVERYONE = N; /* Instead of the number of a peer or a Service. */
 
 struct adv_model {
         unsigned peer, service, length, communities; /* The last is a set of bits. */

@@ -9,9 +9,9 @@
 #include "test/lib/speaker/bgp_trace.h"
 #include "test/lib/unit.h"
 
-#define SESSIONS_MAX 30
-#define MINUTE_MS    60000
-#define RUN_MS       (10 * MINUTE_MS)
+constexpr int SESSIONS_MAX = 30;
+constexpr int MINUTE_MS = 60000;
+constexpr int RUN_MS = 10 * MINUTE_MS;
 
 enum fault { CLOSE, NOTIFY, GARBAGE, BFD_FAILS, OTHER_DAEMON, SILENCE, N_FAULTS };
 

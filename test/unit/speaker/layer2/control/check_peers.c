@@ -15,9 +15,9 @@
 #include "test/lib/kube/fake_kube.h"
 #include "test/lib/unit.h"
 
-#define PODS    "/api/v1/namespaces/lb/pods"
-#define MINUTES 60000
-#define ALWAYS  1000000
+#define PODS "/api/v1/namespaces/lb/pods"
+constexpr int MINUTES = 60000;
+constexpr int ALWAYS = 1000000;
 
 struct fixture {
         uv_loop_t loop;

@@ -6,7 +6,7 @@
 #include "speaker/layer2/control/watch_targets.h"
 #include "test/lib/unit.h"
 
-#define NODES_MAX 100
+constexpr int NODES_MAX = 100;
 
 static const struct {
         const char *name;

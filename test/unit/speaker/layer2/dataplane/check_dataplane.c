@@ -18,8 +18,8 @@
 #include "test/lib/speaker/dataplane_fixture.h"
 #include "test/lib/unit.h"
 
-#define A0 0x000a /* The last two bytes of the MAC addresses of a0 and a1. */
-#define A1 0x010a
+constexpr int A0 = 0x000a; /* The last two bytes of the MAC addresses of a0 and a1. */
+constexpr int A1 = 0x010a;
 
 TEST(replies_only_for_owned_vips, .timeout_s = 60)
 {

@@ -18,8 +18,8 @@
 #include "test/lib/speaker/dataplane_fixture.h"
 #include "test/lib/unit.h"
 
-#define A0 0x000a
-#define A1 0x010a
+constexpr int A0 = 0x000a;
+constexpr int A1 = 0x010a;
 
 #define SEGMENT_DROPS "metallb_layer2_dropped_total{protocol=\"arp\",reason=\"segment\"}"
 

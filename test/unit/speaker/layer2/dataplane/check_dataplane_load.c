@@ -14,8 +14,8 @@
 #include "test/lib/speaker/dataplane_fixture.h"
 #include "test/lib/unit.h"
 
-#define MANY                1000
-#define FRAMES_PER_STEP_MAX 80 /* Maximum number of frames sent in one loop iteration. */
+constexpr int MANY = 1000;
+constexpr int FRAMES_PER_STEP_MAX = 80; /* Maximum number of frames sent in one loop iteration. */
 
 /* Reads the next announcement. Returns its ARP operation, or 0 if none is pending, and stores the last two
  * bytes of its IP address in @ret_ip. */

@@ -5,8 +5,8 @@
 #include "test/lib/speaker/dataplane_fixture.h"
 #include "test/lib/unit.h"
 
-#define A0  0x000a
-#define MV0 0x7777
+constexpr int A0 = 0x000a;
+constexpr int MV0 = 0x7777;
 
 #define SEGMENT_DROPS "metallb_layer2_dropped_total{protocol=\"arp\",reason=\"segment\"}"
 

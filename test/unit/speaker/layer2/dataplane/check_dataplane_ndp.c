@@ -16,7 +16,7 @@
 #include "test/lib/speaker/dataplane_fixture.h"
 #include "test/lib/unit.h"
 
-#define A0 0x000a
+constexpr int A0 = 0x000a;
 
 static const uint8_t a0_mac[6] = { 2, 0, 0, 0, 0, 0x0a };
 

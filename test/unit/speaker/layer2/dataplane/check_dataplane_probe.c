@@ -16,7 +16,7 @@
 #include "test/lib/speaker/dataplane_fixture.h"
 #include "test/lib/unit.h"
 
-#define A0 0x000a
+constexpr int A0 = 0x000a;
 
 #define PUBLISH_PROBE_FIRST(b, ...) \
         dataplane_fixture_publish_probe_first((b), nullptr, (const char *const[]){ __VA_ARGS__, nullptr })

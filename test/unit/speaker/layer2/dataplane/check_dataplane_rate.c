@@ -4,8 +4,8 @@
 #include "test/lib/speaker/dataplane_fixture.h"
 #include "test/lib/unit.h"
 
-#define LIMIT 15
-#define N     6
+constexpr int LIMIT = 15;
+constexpr int N = 6;
 
 /* Probes and announcements share the limit. A frame is read after it was sent, so load can only raise the
  * elapsed time, and cannot fail the test. */

@@ -8,8 +8,8 @@
 #include "test/lib/speaker/dataplane_fixture.h"
 #include "test/lib/unit.h"
 
-#define A0 0x000a
-#define A1 0x010a
+constexpr int A0 = 0x000a;
+constexpr int A1 = 0x010a;
 
 static const struct family_row {
         const char *vip, *off_subnet_vip, *subnet, *a0, *a1, *gateway, *first;

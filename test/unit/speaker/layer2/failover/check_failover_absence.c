@@ -2,12 +2,12 @@
 /* Tests what a standby does, and when, while the owner's speaker is away. */
 #include "test/lib/speaker/failover_script.h"
 
-#define FIRST        "n0,n1,n2"
-#define SECOND       "n0,n2,n1,n3"
-#define THIRD        "n0,n2,n3,n1"
-#define STAGGER_MS   (T_MS / 3)
-#define HEARTBEAT_MS (T_MS / 7)
-#define GRACE_MS     10000
+#define FIRST  "n0,n1,n2"
+#define SECOND "n0,n2,n1,n3"
+#define THIRD  "n0,n2,n3,n1"
+constexpr int STAGGER_MS = T_MS / 3;
+constexpr int HEARTBEAT_MS = T_MS / 7;
+constexpr int GRACE_MS = 10000;
 
 static void start_with_short_grace(const char *lists)
 {

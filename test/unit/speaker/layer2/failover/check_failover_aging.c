@@ -4,7 +4,7 @@
 
 #define OWNED "n1,n0,n2"
 #define FIRST "n0,n1,n2"
-#define CARD  7 /* A second interface, which has no address. */
+constexpr int CARD = 7; /* A second interface, which has no address. */
 
 /* ---- Peers ---- */
 

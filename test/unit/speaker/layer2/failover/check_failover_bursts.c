@@ -2,12 +2,12 @@
 /* Tests which SYNs and pings a forwarding check sends, and which replies count. */
 #include "test/lib/speaker/failover_script.h"
 
-#define FOLLOWED       "n0,n1,n2"
-#define BURST_SYNS     25
-#define REFERENCE_SYNS 16
-#define LASTING_BURSTS 4 /* This many take M. */
-#define GAP_MS         35
-#define CHECK_MS       1300 /* Longer than a burst, and shorter than the period. */
+#define FOLLOWED "n0,n1,n2"
+constexpr int BURST_SYNS = 25;
+constexpr int REFERENCE_SYNS = 16;
+constexpr int LASTING_BURSTS = 4; /* This many take M. */
+constexpr int GAP_MS = 35;
+constexpr int CHECK_MS = 1300; /* Longer than a burst, and shorter than the period. */
 /* The offsets of the tokens in forwarding.c, from that of the first SYN. */
 enum { COMPARED = -32, REFERENCE = 32, PING = 64 };
 

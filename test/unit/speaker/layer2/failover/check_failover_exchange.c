@@ -2,10 +2,10 @@
 /* Tests when a speaker sends ownership messages, on which carrier, and which messages it accepts. */
 #include "test/lib/speaker/failover_script.h"
 
-#define OWNED        "n1,n0,n2"
-#define FIRST        "n0,n1,n2"
-#define SECOND       "n0,n2,n1"
-#define HEARTBEAT_MS (T_MS / 7)
+#define OWNED  "n1,n0,n2"
+#define FIRST  "n0,n1,n2"
+#define SECOND "n0,n2,n1"
+constexpr int HEARTBEAT_MS = T_MS / 7;
 
 static void send_owner_record(int from, int named, uint32_t epoch, uint8_t flags, uint32_t entries)
 {

@@ -10,7 +10,7 @@
 #define B           "10.0.0.2"
 #define CANDIDATES  A "=n0,n1,n2"
 #define N0_EXCLUDED A "=n1,n2"
-#define DELAY_MS    30000
+constexpr int DELAY_MS = 30000;
 
 /* Starts three nodes with a failback delay, and lets the first delay pass. */
 static void start_with_delay(const char *candidates)

@@ -2,7 +2,7 @@
 /* Tests what an owner does when a Node that is no peer claims its VIP, as other speakers do without memberlist. */
 #include "test/lib/speaker/failover_script.h"
 
-#define QUIET_MS (2 * FAILOVER_REPLY_MS) /* The pause before a probe, and the wait for a reply. */
+constexpr int QUIET_MS = 2 * FAILOVER_REPLY_MS; /* The pause before a probe, and the wait for a reply. */
 
 static void start_without_memberlist(void)
 {

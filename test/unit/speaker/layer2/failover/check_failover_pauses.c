@@ -2,10 +2,10 @@
 /* Tests the rule "Paused node": which silence counts as a pause, how the node learns of it, and how long a standby waits. */
 #include "test/lib/speaker/failover_script.h"
 
-#define OWNED    "n1,n0,n2"
-#define FIRST    "n0,n1,n2"
-#define PAUSE_MS 2000
-#define DAY_MS   (UINT64_C(24) * 3600000)
+#define OWNED "n1,n0,n2"
+#define FIRST "n0,n1,n2"
+constexpr int PAUSE_MS = 2000;
+constexpr uint64_t DAY_MS = 24 * 3600000;
 
 /* The node n0 and its speaker answer again. Returns true if n1 tells it that it has paused. */
 static bool resume_owner(void)

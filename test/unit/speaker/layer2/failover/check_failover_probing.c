@@ -2,12 +2,12 @@
 /* Tests for whom a speaker waits before it uses a VIP that no peer owns, how it probes, and what a reply means. */
 #include "test/lib/speaker/failover_script.h"
 
-#define BEST     "n1,n0,n2"
-#define SECOND   "n0,n1,n2"
-#define USUAL_MS (FAILOVER_CONFLICT_PROBES * FAILOVER_PROBE_GAP_MS)
-#define QUICK_MS (2 * FAILOVER_QUICK_GAP_MS)
-#define MUTE_MS  (FAILOVER_CONFLICT_PROBES * 2 * FAILOVER_QUICK_GAP_MS)
-#define WAIT_MS  (FAILOVER_API_TIMEOUT_MS + T_MS / 3)
+#define BEST   "n1,n0,n2"
+#define SECOND "n0,n1,n2"
+constexpr int USUAL_MS = FAILOVER_CONFLICT_PROBES * FAILOVER_PROBE_GAP_MS;
+constexpr int QUICK_MS = 2 * FAILOVER_QUICK_GAP_MS;
+constexpr int MUTE_MS = FAILOVER_CONFLICT_PROBES * 2 * FAILOVER_QUICK_GAP_MS;
+constexpr int WAIT_MS = FAILOVER_API_TIMEOUT_MS + T_MS / 3;
 
 static void start_probing(const char *lists)
 {

@@ -3,7 +3,7 @@
 #include "test/lib/speaker/failover_dual_stack.h"
 #include "test/lib/unit.h"
 
-#define M_MS FAILOVER_METALLB_MS
+constexpr int M_MS = FAILOVER_METALLB_MS;
 
 static void set_forwarding(size_t i, bool on)
 {

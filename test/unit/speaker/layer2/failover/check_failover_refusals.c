@@ -2,9 +2,9 @@
 /* Tests that the first comparison of the forwarding check fails a node only once it has done so for M. */
 #include "test/lib/speaker/failover_script.h"
 
-#define FOLLOWED  "n0,n1,n2"
-#define BRIEF_MS  (3 * FAILOVER_CHECK_PERIOD_MS - 100) /* Three bursts end in this time. */
-#define MINUTE_MS 60000
+#define FOLLOWED "n0,n1,n2"
+constexpr int BRIEF_MS = 3 * FAILOVER_CHECK_PERIOD_MS - 100; /* Three bursts end in this time. */
+constexpr int MINUTE_MS = 60000;
 
 static struct failover_scope *scope(void)
 {

@@ -4,7 +4,7 @@
 
 #define OWNED "n1,n0,n2"
 #define FIRST "n0,n1,n2"
-#define WEEK  (UINT64_C(7) * 24 * 3600 * 1000 << STAMP_SHIFT)
+constexpr uint64_t WEEK = 7ull * 24 * 3600 * 1000 << STAMP_SHIFT;
 
 /* Returns a request of n0 that echoes @stamp, and states that n0 has taken the VIP over. */
 static struct ownership_message echo_of(uint64_t stamp)

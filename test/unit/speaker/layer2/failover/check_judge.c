@@ -3,7 +3,7 @@
 #include "speaker/layer2/failover/judge.h"
 #include "test/lib/unit.h"
 
-#define NOW    100000
+constexpr int NOW = 100000;
 #define STEADY { NOW - 400, NOW - 200 }
 
 static struct failover_timing ms;

@@ -30,7 +30,7 @@ static const char golden[] = "mlbO\1\x09"
                              "\2n1\2"
                              "\4\xc0\0\2\1\2\3\4\x0a\x0b\x0c\x0d\2\0\0\0\0\1"
                              "\6\xfd\0\0\0\0\0\0\0\0\0\0\0\0\0\0\1\4\7\x41\0\0\0\3\0\0\0\0\0\0";
-#define GOLDEN_LEN (sizeof(golden) - 1)
+constexpr size_t GOLDEN_LEN = sizeof(golden) - 1;
 
 TEST(encoding_is_stable)
 {
@@ -103,7 +103,7 @@ static const struct ownership_owner owner = { .entries = 2,
         .port = 7946,
         .node = "n7" };
 static const char trailer[] = "\2\1\0\0\0\2\1\2\0\0\0\0\7\4\xc0\0\2\7\x1f\x0a\2n7";
-#define TRAILER_LEN (sizeof(trailer) - 1)
+constexpr size_t TRAILER_LEN = sizeof(trailer) - 1;
 
 static size_t encode_with_owner(uint8_t bytes[static OWNERSHIP_MESSAGE_MAX])
 {

@@ -9,7 +9,7 @@
 #include "test/lib/speaker/swim_fixture.h"
 #include "test/lib/unit.h"
 
-#define NO_EVENT 99
+constexpr int NO_EVENT = 99;
 
 /* Member n1 starts in state @initial with incarnation 5 (or is unknown). Then n2 sends a message of @type
  * about it. */

@@ -7,8 +7,8 @@
 #include "test/lib/speaker/swim_fixture.h"
 #include "test/lib/unit.h"
 
-#define INTERVAL 100
-#define TIMEOUT  60
+constexpr int INTERVAL = 100;
+constexpr int TIMEOUT = 60;
 
 static const char *const only_n1[] = { "n1" };
 

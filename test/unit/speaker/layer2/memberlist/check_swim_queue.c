@@ -31,7 +31,7 @@ TEST(retransmit_limit_grows_with_cluster_size, .rows = ARRAY_LEN(limit_cases))
                 limit_cases[_i].want);
 }
 
-#define SLOTS 16
+constexpr int SLOTS = 16;
 static struct swim_queue q;
 static struct swim_queue_item *slots[SLOTS];
 

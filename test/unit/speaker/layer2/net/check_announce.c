@@ -7,7 +7,7 @@
 #include "speaker/layer2/net/announce.h"
 #include "test/lib/unit.h"
 
-#define LOG_MAX 200000
+constexpr int LOG_MAX = 200000;
 
 struct sent {
         struct ip ip;
@@ -644,7 +644,7 @@ TEST(survives_vip_and_interface_churn)
         fixture_fini(&fx);
 }
 
-#define SWITCH_LIMIT 15 /* ARP frames per second */
+constexpr int SWITCH_LIMIT = 15; /* ARP frames per second */
 
 /* Returns how many of the VIPs 1 to @n are heard through a switch that limits ARP. The switch is a token bucket,
  * or counts the frames in fixed seconds that begin @offset_ms before the first frame. Both start exhausted, as

@@ -14,7 +14,7 @@
 #include "speaker/layer2/net/ndp.h"
 #include "test/lib/unit.h"
 
-#define MANY 3000
+constexpr int MANY = 3000;
 
 static const uint8_t remote_mac[6] = { 2, 0, 0, 0, 0, 7 };
 

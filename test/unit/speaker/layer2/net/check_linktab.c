@@ -14,7 +14,7 @@
 #include "test/lib/literal.h"
 #include "test/lib/unit.h"
 
-#define UP (IFF_UP | IFF_RUNNING | IFF_BROADCAST | IFF_MULTICAST)
+constexpr int UP = IFF_UP | IFF_RUNNING | IFF_BROADCAST | IFF_MULTICAST;
 
 /* A buffer for building messages in the kernel's layout. */
 struct nl_builder {

@@ -19,7 +19,7 @@ static const uint8_t solicit[] = {
         0x20, 0x01, 0x0d, 0xb8, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, /* offset 62: target */
         1, 1, 2, 0, 0, 0, 0, 7 /* offset 78: source link-layer address option */
 };
-#define ROOM (sizeof(solicit) + 256)
+constexpr size_t ROOM = sizeof(solicit) + 256;
 
 /* Sets the RFC 1071 checksum. This is deliberately computed differently from the code under test, over a byte
  * array that starts with the pseudo-header. */

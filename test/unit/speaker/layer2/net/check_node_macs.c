@@ -22,7 +22,7 @@
                 } \
         }
 #define MAC(n) ((const uint8_t[6]){ 2, 0, 0, 0, (uint8_t)((n) >> 8), (uint8_t)(n) })
-#define DOWN   9 /* The index of an interface that cannot be used. */
+constexpr int DOWN = 9; /* The index of an interface that cannot be used. */
 
 static const struct node_macs_address addresses[] = { { NEAR(1), "self", true }, { NEAR(9), "peer", true },
         { NEAR(4), "a", false }, { FAR(5), "a", false }, { NEAR(6), "b", false }, { NEAR(6), "b", false },

@@ -14,8 +14,8 @@
 #include "test/lib/speaker/lan.h"
 #include "test/lib/unit.h"
 
-#define QUIET_MS 100 /* how long to wait for a reply that must not come */
-#define WAIT_MS  5000
+constexpr int QUIET_MS = 100; /* how long to wait for a reply that must not come */
+constexpr int WAIT_MS = 5000;
 
 static const uint8_t remote_mac[6] = { 2, 0, 0, 0, 1, 0x0b }, absent_mac[6] = { 2, 0, 0, 0, 1, 0x0c };
 static const char *const prefix[] = { "192.0.2.", "2001:db8::" };
@@ -63,7 +63,7 @@ static bool allow_query(void *, const struct ip *)
         return !seen.refuse_queries;
 }
 
-#define QUERY_MS 133
+constexpr int QUERY_MS = 133;
 
 static const struct reach_conf conf = { on_reply, on_message, nullptr, allow_query, QUERY_MS, nullptr };
 

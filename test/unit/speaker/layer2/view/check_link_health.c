@@ -7,8 +7,8 @@
 #include "speaker/layer2/view/link_health.h"
 #include "test/lib/unit.h"
 
-#define DEBOUNCE LINK_HEALTH_DEBOUNCE_MS
-#define RETAIN   LINK_HEALTH_RETAIN_MS
+constexpr int DEBOUNCE = LINK_HEALTH_DEBOUNCE_MS;
+constexpr int RETAIN = LINK_HEALTH_RETAIN_MS;
 
 static const struct {
         const char *name;

@@ -10,8 +10,8 @@
 #include "test/lib/speaker/view_script.h"
 #include "test/lib/unit.h"
 
-#define SERVICES 150
-#define VIPS     12
+constexpr int SERVICES = 150;
+constexpr int VIPS = 12;
 
 static const struct {
         /* In `published`, W is a full set and p is a partial set. `waiting` lists the indexes of the sets

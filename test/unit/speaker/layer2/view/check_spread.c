@@ -254,7 +254,7 @@ TEST(no_node_has_more_than_its_share, .rows = ARRAY_LEN(cluster_sizes))
 
 /* ---- random changes ---- */
 
-#define N_IPS 24
+constexpr int N_IPS = 24;
 
 struct test_owners {
         unsigned of[N_IPS + 1][2];
