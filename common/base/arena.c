@@ -3,6 +3,7 @@
 #include "common/base/arena.h"
 
 #include <stdarg.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -102,15 +103,16 @@ static void *alloc_aligned(struct arena *a, size_t size, size_t align)
 void *arena_calloc(struct arena *a, size_t n, size_t size)
 {
         size_t align = size & -size; /* A type's size is a multiple of its alignment. */
+        size_t bytes;
         void *p;
 
         if (n == 0)
                 return nullptr;
         assert(size > 0);
-        if (size > SIZE_MAX / n)
+        if (ckd_mul(&bytes, n, size))
                 alloc_failed();
-        p = alloc_aligned(a, n * size, MIN(align, ALIGN));
-        memset(p, 0, n * size);
+        p = alloc_aligned(a, bytes, MIN(align, ALIGN));
+        memset(p, 0, bytes);
         return p;
 }
 

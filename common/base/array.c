@@ -2,6 +2,7 @@
 /* Implements array.h. */
 #include "common/base/array.h"
 
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -14,12 +15,11 @@ void array_reserve(void *array_ptr, size_t *cap, size_t n, size_t size)
 
         if (n <= *cap)
                 return;
-        if (n > SIZE_MAX / 2 / size)
-                alloc_failed();
         while (next < n)
-                next *= 2;
+                if (ckd_mul(&next, next, 2))
+                        alloc_failed();
         memcpy(&array, array_ptr, sizeof(array)); /* The pointer's type is not void *, so copy its bytes. */
-        array = xrealloc(array, next * size);
+        array = xreallocarray(array, next, size);
         memcpy(array_ptr, &array, sizeof(array));
         *cap = next;
 }

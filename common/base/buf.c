@@ -3,6 +3,7 @@
 #include "common/base/buf.h"
 
 #include <stdarg.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -57,14 +58,14 @@ static bool buf_reserve(struct buf *b, size_t extra)
                 b->failed = true;
                 return false;
         }
-        if (extra > SIZE_MAX / 2 - b->len - 1)
+        if (ckd_add(&need, b->len + 1, extra))
                 alloc_failed();
-        need = b->len + extra + 1;
         if (need <= b->cap)
                 return true;
         cap = b->cap ? b->cap : 64;
         while (cap < need)
-                cap *= 2;
+                if (ckd_mul(&cap, cap, 2))
+                        alloc_failed();
         b->p = xrealloc(b->p, cap);
         b->cap = cap;
         return true;
