@@ -42,8 +42,9 @@ STATIC_LIBS ?= -lnghttp2 -lssl -lcrypto -lyaml -luv_a -lpcre2-8 -lmsgpackc
 LEANLIBS := $(LEAN)/lib/libcurl.a $(LEAN)/lib/libpcap.a $(LEAN)/lib/libcjson.a $(STATIC_LIBS) -lm -lpthread
 endif
 TLIBS   := $(shell pkg-config --libs check 2>/dev/null)
+MACHINE := $(shell $(CC) -dumpmachine 2>/dev/null)
 # Use a 64-bit time_t on 32-bit ARM, as packaging/minimal-libs does.
-ARM32   := $(filter arm%,$(shell $(CC) -dumpmachine 2>/dev/null))
+ARM32   := $(filter arm%,$(MACHINE))
 TIME64  := $(if $(ARM32),-D_FILE_OFFSET_BITS=64 -D_TIME_BITS=64)
 
 # Warnings are errors only with WERROR=1, which CI and `make lint` set, so that a new compiler breaks no user's build or tests.
@@ -53,15 +54,21 @@ WARN    := -Wall -Wextra -Wshadow -Wpointer-arith -Wcast-qual -Wstrict-prototype
            $(if $(CLANG),,-Wjump-misses-init -Wlogical-op -Wduplicated-cond)
 # Some compilers predefine another level.
 FORTIFY := -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3
-OPT_release := -O2 -g $(FORTIFY) -fstack-protector-strong -fstack-clash-protection
+# Only an array that is declared with [] may be longer than its type says. The sanitizers get this too, so that they find a violation.
+BOUNDS  := -fstrict-flex-arrays=3
+# ARMv7 has no control-flow protection, and on riscv64 it needs extensions that Debian does not require.
+CONTROL_FLOW := $(if $(filter x86_64-%,$(MACHINE)),-fcf-protection=full)$(if $(filter aarch64-%,$(MACHINE)),-mbranch-protection=standard)
+HARDENING := $(FORTIFY) $(BOUNDS) $(CONTROL_FLOW) -fstack-protector-strong -fstack-clash-protection -ftrivial-auto-var-init=zero
+# The programs of the images record their compiler options, so that anyone can check them.
+OPT_release := -O2 -g $(HARDENING) $(if $(STATIC),-frecord-gcc-switches)
 # For test/codehash.py: optimized code that does not depend on file names, line numbers or assertions.
 OPT_compare := -O2 -DNDEBUG -D__FILE__=0 -D__LINE__=0 -Wno-builtin-macro-redefined -w
 OPT_debug   := -Og -g3
 # Under ASan, fill uninitialized variables with a pattern. They are often zero by chance, which hides bugs.
-OPT_asan    := -O1 -g -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer -ftrivial-auto-var-init=pattern
+OPT_asan    := -O1 -g -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer -ftrivial-auto-var-init=pattern $(BOUNDS)
 OPT_tsan    := -O1 -g -fsanitize=thread
 OPT_cov     := -O0 -g --coverage
-OPT_fuzz    := -O1 -g -fsanitize=address,undefined,fuzzer-no-link -fno-sanitize-recover=all
+OPT_fuzz    := -O1 -g -fsanitize=address,undefined,fuzzer-no-link -fno-sanitize-recover=all $(BOUNDS)
 ifeq ($(OPT_$(VARIANT)),)
 $(error VARIANT is one of release debug asan tsan cov fuzz compare, not "$(VARIANT)")
 endif

@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 
-from test.chart import sbom
+from test.chart import hardening, sbom
 from test.chart.image import Image
 from test.chart.sbom import IMAGES, LINKED
 from test.lab.lab import tool
@@ -121,11 +121,15 @@ def test_only_the_speaker_carries_a_capability(image: Any) -> None:
     assert (magic & 1, permitted, high) == (1, NET_RAW, 0), "NET_RAW, permitted and effective, and nothing else"
 
 
+def test_program_is_hardened(image: Any, tmp_path: Path) -> None:
+    hardening.check(image.extract(image.name, tmp_path), image.config["architecture"])
+
+
 def test_program_runs_in_an_empty_root(image: Any, tmp_path: Path) -> None:
     program = image.extract(image.name, tmp_path)
     headers = subprocess.run(["readelf", "-lW", str(program)], capture_output=True, text=True, check=True).stdout
     assert "INTERP" not in headers, "the binary is not statically linked"
-    assert "file type is DYN" in headers and "GNU_RELRO" in headers and "GNU_STACK" in headers
+    assert "file type is DYN" in headers
     r = subprocess.run(["chroot", str(tmp_path), f"/{image.name}", "--help"], capture_output=True, text=True, timeout=30)
     assert "--health-probe-port" in r.stdout + r.stderr, r.stderr
 
