@@ -6,6 +6,8 @@
 
 constexpr int MISSING_AFTER_MS = 30000;
 constexpr int REVOKED_AFTER_MS = 10 * 60 * 1000;
+constexpr int UNCONFIRMED_RETRY_MS = 5000;
+constexpr int MISSING_RETRY_MS = 10 * 60 * 1000;
 
 /* An RBAC denial looks like this: services "web" is forbidden: User "..." cannot patch resource ...
  * Only the first colon is examined, because messages from webhooks and policies may quote such a denial. */
@@ -31,6 +33,14 @@ bool permission_note_denied(struct permission_state *perm, uint64_t now_ms)
         perm->last_denied_ms = now_ms;
         perm->all_denied_since_ms = 0;
         return perm->denied_for_ms >= (perm->was_granted ? REVOKED_AFTER_MS : MISSING_AFTER_MS);
+}
+
+bool permission_defer(struct permission_state *perm, uint64_t now_ms)
+{
+        const bool is_missing = permission_note_denied(perm, now_ms);
+
+        perm->retry_ms = now_ms + (is_missing ? MISSING_RETRY_MS : UNCONFIRMED_RETRY_MS);
+        return is_missing;
 }
 
 bool permission_note_all_denied(struct permission_state *perm, uint64_t now_ms)

@@ -25,6 +25,7 @@ struct permission_state { /* Denial history of one verb on one resource. Initial
         uint64_t last_denied_ms;
         /* Time since which all requests have been denied; 0 if that is not the case. */
         uint64_t all_denied_since_ms;
+        uint64_t retry_ms; /* When the next attempt is due after permission_defer(); otherwise 0. */
         bool was_granted;
 };
 
@@ -37,6 +38,9 @@ void permission_note_granted(struct permission_state *perm);
 /* Records a denial at a time when other requests are granted. Returns true if the permission is now
  * considered missing. */
 bool permission_note_denied(struct permission_state *perm, uint64_t now_ms);
+/* Like permission_note_denied(), and sets retry_ms: soon while the denial may be temporary, and otherwise after
+ * ten minutes. */
+bool permission_defer(struct permission_state *perm, uint64_t now_ms);
 /* Records a denial at a time when all other requests are denied too. Returns true if the permission is now
  * considered missing. */
 bool permission_note_all_denied(struct permission_state *perm, uint64_t now_ms);

@@ -25,10 +25,8 @@ constexpr int JOBS_MAX = 4; /* Maximum number of writes (writer.h) at a time. */
 /* Default wait after a rejected write, and between two writes that revert drift (another client's change to
  * the status). */
 constexpr int RETRY_MS = 60000;
-/* Wait before retrying a write that the CRD or RBAC does not allow. */
+/* Wait before retrying a write that the CRD does not allow. */
 constexpr int UNSUPPORTED_RETRY_MS = 600000;
-/* Retry interval after a 403, until the permission is confirmed to be missing (common/kube/permission.h). */
-constexpr int UNCONFIRMED_RETRY_MS = 5000;
 /* A rejected write is reported again after this time, because its Kubernetes event expires after an hour. */
 constexpr int EVENT_INTERVAL_MS = 3600000;
 
@@ -59,7 +57,6 @@ struct cr_sync {
         unsigned n_jobs;
         uint64_t armed_ms; /* When the timer fires; valid while the timer is active. */
         uint64_t basic_until_ms; /* Until this time, only the fields of upstream MetalLB's CRD are written. */
-        uint64_t denied_until_ms; /* After an RBAC denial: no write is sent until this time. */
         /* Permission to write the status. Repeated 403s count as evidence that it is missing, because the
          * leader's lock renewals show that the API server authorizes this client's other requests. */
         struct permission_state permission;
@@ -160,10 +157,9 @@ static void handle_denied(struct cr_sync *sync, const char *message)
 
         /* If the wait after the last denial ended more than RETRY_MS ago, this denial is unrelated to that
          * one. */
-        if (now(sync) > sync->denied_until_ms + RETRY_MS)
+        if (now(sync) > sync->permission.retry_ms + RETRY_MS)
                 permission_note_inconclusive(&sync->permission);
-        is_missing = permission_note_denied(&sync->permission, now(sync));
-        sync->denied_until_ms = now(sync) + (is_missing ? UNSUPPORTED_RETRY_MS : UNCONFIRMED_RETRY_MS);
+        is_missing = permission_defer(&sync->permission, now(sync));
         if (!is_missing || sync->logged_denied)
                 return;
         sync->logged_denied = true;
@@ -246,7 +242,7 @@ static void handle_rejected(struct cr_sync_item *item, const struct writer_respo
                 schedule_item(item);
         } else if (response->status == 403 && permission_is_rbac_denial(response->text)) {
                 handle_denied(item->sync, response->text);
-                item->due_ms = item->sync->denied_until_ms;
+                item->due_ms = item->sync->permission.retry_ms;
         } else {
                 report_rejection(item, response);
                 item->due_ms = now(item->sync) + item->sync->conf.retry_ms;
@@ -263,7 +259,6 @@ static void on_written(void *ctx, const struct writer_response *response)
         item->job = nullptr;
         sync->n_jobs--;
         if (response->result == WRITER_DONE) {
-                sync->denied_until_ms = 0;
                 permission_note_granted(&sync->permission);
                 item->rejection_limit = (struct log_limit){};
                 check_response(item, response);
@@ -340,8 +335,8 @@ static void reconcile_item(struct cr_sync_item *item, const struct object *o)
         item->extended = now_ms >= sync->basic_until_ms;
         if (!sync->conf.build_patch(sync->conf.ctx, o, item->extended, &body))
                 return;
-        if (now_ms < sync->denied_until_ms) {
-                item->due_ms = sync->denied_until_ms;
+        if (now_ms < sync->permission.retry_ms) {
+                item->due_ms = sync->permission.retry_ms;
         } else if (!item->desired_changed && item->drift_reverted_ms > 0 &&
                 now_ms < item->drift_reverted_ms + sync->conf.retry_ms) {
                 /* Another client keeps changing the status. */

@@ -25,9 +25,6 @@
 #include "controller/status/watch_cache.h"
 
 constexpr int SEND_POLL_MS = 250; /* Poll interval while may_send() returns false. */
-constexpr int PATCH_DENIED_RETRY_MS = 10 * 60 * 1000;
-/* How long PUT replaces PATCH while the patch permission is not yet confirmed to be missing. */
-constexpr int PATCH_UNCONFIRMED_RETRY_MS = 5000;
 /* Failures are reported after this time and this many attempts, so that a restart of the API server stays quiet. */
 constexpr int FAILING_DELAY_MS = 10000;
 constexpr int FAILING_ATTEMPTS = 3;
@@ -60,8 +57,8 @@ struct writer_job {
 
 struct writer_resource { /* Tracks whether one resource is written with PATCH or with the PUT fallback. */
         const char *resource;
+        /* Until its retry_ms, jobs use PUT without trying PATCH first. */
         struct permission_state patch_permission;
-        uint64_t put_until_ms; /* Until this time, jobs use PUT without trying PATCH first. */
         bool logged_fallback;
         struct watch_cache cache; /* Recent watch events; filled only while the PUT fallback is active. */
 };
@@ -165,15 +162,12 @@ static struct writer_resource *resource_state(struct writer *w, const char *reso
 static void update_patch_permission(const struct writer_job *j)
 {
         struct writer_resource *state = resource_state(j->w, j->resource);
-        uint64_t now_ms = now(j->w);
 
         if (!j->use_put)
                 permission_note_granted(&state->patch_permission);
         if (!j->patch_denied)
                 return;
-        state->put_until_ms = now_ms +
-                (permission_note_denied(&state->patch_permission, now_ms) ? PATCH_DENIED_RETRY_MS
-                                                                          : PATCH_UNCONFIRMED_RETRY_MS);
+        (void)permission_defer(&state->patch_permission, now(j->w));
         if (!state->logged_fallback)
                 log_warn("no RBAC permission to patch a status; reading and updating whole objects instead",
                         F_STR("resource", j->resource));
@@ -227,7 +221,7 @@ static void cancel_put_fallback(struct writer *w, const char *resource)
         struct writer_resource *state = resource_state(w, resource);
 
         permission_note_inconclusive(&state->patch_permission);
-        state->put_until_ms = 0;
+        state->patch_permission.retry_ms = 0;
 }
 
 /* Repeats the job with PUT, after RBAC has denied its PATCH. A stopped writer starts no fallback. */
@@ -365,7 +359,7 @@ static int job_send(struct writer_job *j)
 {
         const struct writer_resource *state = resource_state(j->w, j->resource);
 
-        if (now(j->w) < state->put_until_ms)
+        if (now(j->w) < state->patch_permission.retry_ms)
                 j->use_put = true;
         if (j->use_put) {
                 CLEANUP(json_deletep)
@@ -487,7 +481,7 @@ void writer_cache_event(struct writer *w, const char *resource, const char *rv, 
 {
         struct writer_resource *state = resource_state(w, resource);
 
-        if (now(w) < state->put_until_ms)
+        if (now(w) < state->patch_permission.retry_ms)
                 watch_cache_put(&state->cache, rv, event, len);
 }
 

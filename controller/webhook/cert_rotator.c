@@ -30,9 +30,6 @@ constexpr int BUNDLE_PROPAGATION_MS = 5000;
 /* Minimum time between two writes of one object. The watch can deliver a write later than its response, and another
  * client may keep undoing it. */
 constexpr int REWRITE_INTERVAL_MS = 1000;
-constexpr int DENIED_RETRY_MS = 600000; /* Wait before retrying a write whose permission is missing. */
-/* Retry interval after a 403, until the permission is confirmed to be missing. */
-constexpr int UNCONFIRMED_RETRY_MS = 5000;
 constexpr int LOG_INTERVAL_MS = 60000;
 /* The same field manager as upstream MetalLB's rotator, because users refer to this name in their GitOps
  * tools. */
@@ -49,7 +46,6 @@ struct cert_resource {
         bool is_foreign; /* The object belongs to another installation, and this has been logged. */
         uint64_t written_ms; /* When the last write of the object ended; 0 if never. */
         struct permission_state write_permission; /* Permission to write the object. */
-        uint64_t denied_until_ms; /* After a denied write: when to try again. */
 };
 
 struct cert_job { /* One certificate generation, which runs on a worker thread. */
@@ -169,14 +165,11 @@ static void handle_write_denied(struct cert_resource *resource, const char *mess
 {
         struct cert_rotator *rotator = resource->rotator;
         struct informer_stats stats;
-        bool is_missing;
 
         informer_get_stats(resource->inf, &stats);
         if (!stats.ok)
                 permission_note_inconclusive(&resource->write_permission);
-        is_missing = permission_note_denied(&resource->write_permission, now(rotator));
-        resource->denied_until_ms = now(rotator) + (is_missing ? DENIED_RETRY_MS : UNCONFIRMED_RETRY_MS);
-        if (is_missing)
+        if (permission_defer(&resource->write_permission, now(rotator)))
                 log_error(
                         "no RBAC permission to write the CA bundle; grant patch on this object, or copy ca.crt from "
                         "the webhook Secret into its caBundle",
@@ -394,8 +387,8 @@ static bool ensure_ca_bundles(struct cert_rotator *rotator, const char *ca_crt)
                 if (resource->denied || !o || is_foreign_object(resource, o) ||
                         cert_objects_bundles_match(o, ca_crt))
                         continue;
-                if (now(rotator) < resource->denied_until_ms) {
-                        arm_timer(rotator, resource->denied_until_ms - now(rotator));
+                if (now(rotator) < resource->write_permission.retry_ms) {
+                        arm_timer(rotator, resource->write_permission.retry_ms - now(rotator));
                         continue;
                 }
                 all = false;

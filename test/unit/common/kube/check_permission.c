@@ -64,6 +64,18 @@ TEST(revoked_permission_takes_ten_minutes)
         ck_assert(!permission_note_denied(&r, 700002));
 }
 
+TEST(denied_request_is_deferred_for_long_only_if_the_permission_is_missing)
+{
+        struct permission_state r = {};
+
+        ck_assert(!permission_defer(&r, 1000));
+        ck_assert_uint_eq(r.retry_ms, 6000);
+        ck_assert(permission_defer(&r, 31000));
+        ck_assert_uint_eq(r.retry_ms, 631000);
+        permission_note_granted(&r);
+        ck_assert_uint_eq(r.retry_ms, 0);
+}
+
 static const struct {
         const char *message;
         bool is_rbac;
