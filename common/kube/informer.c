@@ -79,6 +79,8 @@ struct informer_metrics {
         struct series *lists, *watches, *errors, *bad_objects, *objects, *last_contact;
 };
 
+enum informer_severity { SEVERITY_OTHER, SEVERITY_MAYBE_DENIED, SEVERITY_REFUSED };
+
 struct informer {
         LIST_ENTRY(informer) link; /* Entry in all_informers. */
         struct kube *k;
@@ -137,9 +139,7 @@ struct informer {
         /* Denial history for list and watch; see conf.debounce_denials. */
         struct permission_state permission;
         bool synced, notified_failing;
-        /* Severity of the last failure passed to on_state(): 2 for ERR_DENIED or ERR_MISSING, 1 for -EAGAIN,
-         * otherwise 0. */
-        int notified_severity;
+        enum informer_severity notified_severity; /* Of the last call of on_state(). */
         int notified_code; /* The last code passed to on_state() or on_new_cause(). */
         struct closer closer;
 };
@@ -166,26 +166,46 @@ static void notify_new_cause(struct informer *inf, int code, const char *message
                 inf->conf.on_new_cause(inf->conf.ctx, code, message);
 }
 
+static enum informer_severity severity_of(int code)
+{
+        switch (code) {
+        case ERR_DENIED:
+        case ERR_MISSING: return SEVERITY_REFUSED;
+        case -EAGAIN: return SEVERITY_MAYBE_DENIED;
+        default: return SEVERITY_OTHER;
+        }
+}
+
+/* An owner that waits for the first list must learn that none will come. After the first list, only a confirmed
+ * refusal is news, because a server that has just started denies requests temporarily. */
+static bool is_escalation(const struct informer *inf, enum informer_severity severity)
+{
+        if (severity <= inf->notified_severity)
+                return false;
+        if (!inf->synced)
+                return true;
+        return severity == SEVERITY_REFUSED && inf->conf.debounce_denials;
+}
+
 static void notify_state(struct informer *inf, bool ok, int code, const char *message)
 {
-        int severity = code == ERR_DENIED || code == ERR_MISSING ? 2 : code == -EAGAIN;
+        const bool was_refused = informer_is_refused(inf);
+        const bool is_news = inf->notified_failing == ok || is_escalation(inf, severity_of(code));
 
         inf->stats.ok = ok;
-        /* While already failing, notify again only if the severity rises. An owner that waits for the first
-         * list must learn that none will come. After the first list, a rise is reported only to severity 2
-         * and only with conf.debounce_denials, because a server that has just started denies requests
-         * temporarily. */
-        if (inf->notified_failing == !ok &&
-                (severity <= inf->notified_severity ||
-                        (inf->synced && (severity < 2 || !inf->conf.debounce_denials)))) {
+        if (!is_news) {
                 notify_new_cause(inf, code, message);
                 return;
         }
         inf->notified_code = code;
         inf->notified_failing = !ok;
-        inf->notified_severity = severity;
+        inf->notified_severity = severity_of(code);
         if (inf->conf.on_state)
                 inf->conf.on_state(inf->conf.ctx, ok, code, message);
+        if (informer_is_refused(inf) == was_refused)
+                return;
+        if (inf->conf.on_refusal)
+                inf->conf.on_refusal(inf->conf.ctx, code, message);
 }
 
 static void notify_change(struct informer *inf, struct object *old, const struct object *now)
@@ -927,6 +947,23 @@ void informer_report_restore(struct kube *k, const char *resource, uint64_t expe
 bool informer_is_synced(const struct informer *inf)
 {
         return inf->synced;
+}
+
+bool informer_is_refused(const struct informer *inf)
+{
+        return inf && inf->notified_severity == SEVERITY_REFUSED;
+}
+
+bool informer_is_loading(const struct informer *inf)
+{
+        return inf && !inf->synced && !informer_is_refused(inf);
+}
+
+const struct informer *informer_if_usable(const struct informer *inf)
+{
+        const bool is_usable = inf && inf->synced && !informer_is_refused(inf);
+
+        return is_usable ? inf : nullptr;
 }
 
 const struct object *informer_get(const struct informer *inf, const char *ns, const char *name)

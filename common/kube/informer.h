@@ -30,6 +30,9 @@
 #define INFORMER_BY_NAME   "fieldSelector=metadata.name%3D"
 #define INFORMER_BY_LABELS "labelSelector="
 
+/* A value for informer_conf.retry_cap_ms, for a resource that may be refused for good. */
+constexpr unsigned INFORMER_OPTIONAL_RETRY_MS = 60000;
+
 struct informer;
 
 struct informer_conf { /* informer_new() copies this struct and its strings. */
@@ -66,6 +69,9 @@ struct informer_conf { /* informer_new() copies this struct and its strings. */
         /* Optional. Called in place of on_state() when a failure gets a new cause that waiting will not cure: the
          * server rejects the credentials or the request, or the TLS handshake fails. */
         void (*on_new_cause)(void *ctx, int code, const char *message);
+        /* Optional. An alternative to on_state(), which is called only when informer_is_refused() changes.
+         * @code is 0 when the refusal has ended. */
+        void (*on_refusal)(void *ctx, int code, const char *message);
         /* For callers that do not classify 403s themselves. If set, on_state() receives a 403 as -EAGAIN
          * while the denial may be transient, and as ERR_DENIED once the permission is known to be missing
          * (see permission.h). That ERR_DENIED is reported even after the first sync. Before the first sync,
@@ -94,6 +100,13 @@ uint64_t informer_revision(const char *rv);
 void informer_report_restore(struct kube *k, const char *resource, uint64_t expected, uint64_t found);
 
 bool informer_is_synced(const struct informer *inf);
+/* These three are for a resource that the owner can do without, and accept nullptr. The server refuses a
+ * resource if RBAC denies it or its CRD is missing. The informer keeps trying meanwhile. */
+bool informer_is_refused(const struct informer *inf);
+bool informer_is_loading(const struct informer *inf); /* The first list is awaited, and is not refused. */
+/* Returns @inf if it has synced and is not refused, and otherwise nullptr. */
+const struct informer *informer_if_usable(const struct informer *inf);
+
 /* Returns nullptr if the object is not in the cache. */
 const struct object *informer_get(const struct informer *inf, const char *ns, const char *name);
 size_t informer_count(const struct informer *inf);

@@ -15,7 +15,6 @@ constexpr int NAMES_MAX = 64; /* More names could exceed the 8 KiB that proxies 
 /* A watch of all slices narrows only at this many names, so that Services that come and go near NAMES_MAX cause no lists. */
 constexpr int NARROW_AT = NAMES_MAX / 2;
 constexpr int DEBOUNCE_MS = 500;
-constexpr int RETRY_CAP_MS = 60000;
 
 struct announced_slices_scope { /* What the entries need. */
         const char *ns; /* nullptr if they are in several namespaces. */
@@ -109,7 +108,7 @@ static int open_informer(struct announced_status *a, const struct announced_slic
         struct informer_conf conf = { .type = &resource_endpoint_slices,
                 .ns = scope->ns,
                 .decode = endpointslice_decode,
-                .retry_cap_ms = RETRY_CAP_MS,
+                .retry_cap_ms = INFORMER_OPTIONAL_RETRY_MS,
                 .on_change = on_change,
                 .on_synced = on_synced,
                 .on_state = on_state,

@@ -15,7 +15,6 @@
 constexpr int DEBOUNCE_MS = 500;
 constexpr int LOG_REPEAT_MS = 60000;
 /* Longest informer retry interval. It applies when RBAC denies the list or the CRD is not installed. */
-constexpr int RETRY_CAP_MS = 60000;
 
 enum speaker_health_kind { STATES, PODS, N_KINDS };
 
@@ -23,7 +22,6 @@ struct speaker_health_resource {
         struct speaker_health *s;
         enum speaker_health_kind kind;
         struct informer *inf;
-        bool is_unavailable;
 };
 
 struct speaker_health {
@@ -35,12 +33,6 @@ struct speaker_health {
         uv_timer_t timer;
         struct closer closer;
 };
-
-static const struct informer *usable_informer(const struct speaker_health_resource *resource)
-{
-        return resource->inf && informer_is_synced(resource->inf) && !resource->is_unavailable ? resource->inf
-                                                                                               : nullptr;
-}
 
 /* ---- collecting cached objects ---- */
 
@@ -64,8 +56,8 @@ void speaker_health_collect_informer(
 void speaker_health_collect(const struct speaker_health *s, struct announced_lists *l, struct arena *arena)
 {
         speaker_health_collect_informer(&l->nodes, arena, s->conf.nodes(s->conf.ctx));
-        speaker_health_collect_informer(&l->states, arena, usable_informer(&s->resources[STATES]));
-        speaker_health_collect_informer(&l->pods, arena, usable_informer(&s->resources[PODS]));
+        speaker_health_collect_informer(&l->states, arena, informer_if_usable(s->resources[STATES].inf));
+        speaker_health_collect_informer(&l->pods, arena, informer_if_usable(s->resources[PODS].inf));
 }
 
 /* ---- updating the summary ---- */
@@ -104,7 +96,7 @@ static void on_timer(uv_timer_t *t)
 static void schedule_if_synced(struct speaker_health *s, unsigned ms)
 {
         for (size_t i = 0; i < N_KINDS && !s->closer.closing; i++)
-                if (!informer_is_synced(s->resources[i].inf) && !s->resources[i].is_unavailable)
+                if (informer_is_loading(s->resources[i].inf))
                         return;
         schedule_update(s, ms);
 }
@@ -139,15 +131,11 @@ static void on_synced(void *ctx)
         schedule_if_synced(((struct speaker_health_resource *)ctx)->s, 0);
 }
 
-static void on_state(void *ctx, bool ok, int code, const char *message)
+static void on_refusal(void *ctx, int code, const char *message)
 {
-        struct speaker_health_resource *resource = ctx;
-        bool was_unavailable = resource->is_unavailable;
+        const struct speaker_health_resource *resource = ctx;
 
-        resource->is_unavailable = !ok && (code == ERR_DENIED || code == ERR_MISSING);
-        if (resource->is_unavailable == was_unavailable || resource->s->closer.closing)
-                return;
-        if (resource->is_unavailable)
+        if (code < 0)
                 log_warn("cannot list a resource, so the Announced condition may miss a speaker that is down",
                         F_STR("resource", resource->kind == PODS ? "pods" : "configurationstates"),
                         F_STR("error", message), F_STR("mend", kube_error_hint(code)));
@@ -172,10 +160,10 @@ static int open_informer(struct speaker_health *s, enum speaker_health_kind kind
         const struct informer_conf conf = { .type = kind == PODS ? &resource_pods : &resource_confstates,
                 .ns = s->conf.ns,
                 .decode = kind == PODS ? pod_decode : metadata_decode,
-                .retry_cap_ms = RETRY_CAP_MS,
+                .retry_cap_ms = INFORMER_OPTIONAL_RETRY_MS,
                 .on_change = on_change,
                 .on_synced = on_synced,
-                .on_state = on_state,
+                .on_refusal = on_refusal,
                 .debounce_denials = true,
                 .ctx = resource };
 

@@ -9,13 +9,11 @@
 #include "common/runtime/log.h"
 
 constexpr int STATUSES = BGPCONF_N_KINDS; /* The index of the ServiceBGPStatuses in bgp_cache.resources. */
-constexpr int RETRY_CAP_MS = 60000;
 
 struct bgp_cache_resource {
         struct bgp_cache *cache;
         const struct resource_type *type;
         struct informer *inf; /* nullptr until it is needed. */
-        bool is_unavailable;
 };
 
 struct bgp_cache {
@@ -26,31 +24,20 @@ struct bgp_cache {
 
 static void open_informer(struct bgp_cache *c, size_t index);
 
-static const struct informer *usable_informer(const struct bgp_cache_resource *resource)
-{
-        bool is_usable = resource->inf && informer_is_synced(resource->inf) && !resource->is_unavailable;
-
-        return is_usable ? resource->inf : nullptr;
-}
-
 const struct informer *bgp_cache_informer(const struct bgp_cache *c, enum bgpconf_kind kind)
 {
-        return usable_informer(&c->resources[kind]);
-}
-
-static bool is_loading(const struct bgp_cache_resource *resource)
-{
-        return resource->inf && !informer_is_synced(resource->inf) && !resource->is_unavailable;
+        return informer_if_usable(c->resources[kind].inf);
 }
 
 bool bgp_cache_is_loading(const struct bgp_cache *c)
 {
-        return is_loading(&c->resources[BGPCONF_ADVS]) || is_loading(&c->resources[STATUSES]);
+        return informer_is_loading(c->resources[BGPCONF_ADVS].inf) ||
+                informer_is_loading(c->resources[STATUSES].inf);
 }
 
 bool bgp_cache_has_statuses(const struct bgp_cache *c)
 {
-        return usable_informer(&c->resources[STATUSES]) != nullptr;
+        return informer_if_usable(c->resources[STATUSES].inf) != nullptr;
 }
 
 static void on_status(void *ctx, const struct object *old, const struct object *o)
@@ -84,15 +71,11 @@ static void on_synced(void *ctx)
                 c->conf.on_lists_changed(c->conf.ctx);
 }
 
-static void on_state(void *ctx, bool ok, int code, const char *message)
+static void on_refusal(void *ctx, int code, const char *message)
 {
         struct bgp_cache_resource *resource = ctx;
-        bool is_unavailable = !ok && (code == ERR_DENIED || code == ERR_MISSING);
 
-        if (resource->is_unavailable == is_unavailable)
-                return;
-        resource->is_unavailable = is_unavailable;
-        if (is_unavailable)
+        if (code < 0)
                 log_warn(
                         "cannot list a BGP resource, so the conditions of Services and pools may not show BGP",
                         F_STR("resource", resource->type->plural), F_STR("error", message),
@@ -113,10 +96,10 @@ static void open_informer(struct bgp_cache *c, size_t index)
                                                                       : bgpconf_resource(index),
                 .ns = c->conf.ns,
                 .decode = decoders[index],
-                .retry_cap_ms = RETRY_CAP_MS,
+                .retry_cap_ms = INFORMER_OPTIONAL_RETRY_MS,
                 .on_change = index == STATUSES ? on_status : on_config,
                 .on_synced = on_synced,
-                .on_state = on_state,
+                .on_refusal = on_refusal,
                 .debounce_denials = true,
                 .ctx = resource };
         int r;

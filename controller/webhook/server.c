@@ -42,7 +42,6 @@ constexpr int LIST_TIMEOUT_MS = 4000; /* The API server's timeout for a webhook 
 constexpr int CACHE_WAIT_MS = 300;
 constexpr int EXPECTATIONS_MAX = 32;
 constexpr int LISTEN_RETRY_MS = 2000; /* Wait before trying again to listen. */
-constexpr int OPTIONAL_RETRY_MS = 60000; /* Longest retry interval for a kind that RBAC may deny. */
 constexpr int LOG_INTERVAL_MS = 60000;
 #define JSON "application/json"
 /* The kinds without which the server is not ready. */
@@ -556,7 +555,7 @@ static int open_informer(struct webhook_server *w, enum webhook_kind kind)
                 .ns = w->conf.ns,
                 .decode = kinds[kind].decode,
                 .on_change = kind == WEBHOOK_POOLS ? on_pool_change : nullptr,
-                .retry_cap_ms = ESSENTIAL_KINDS & WEBHOOK_BIT(kind) ? 0 : OPTIONAL_RETRY_MS,
+                .retry_cap_ms = ESSENTIAL_KINDS & WEBHOOK_BIT(kind) ? 0 : INFORMER_OPTIONAL_RETRY_MS,
                 .ctx = w };
 
         return informer_new(&w->informers[kind], w->conf.kube, &conf);

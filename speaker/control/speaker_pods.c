@@ -33,14 +33,13 @@ static void log_denial(const struct speaker_pods *p)
                         F_STR("op", "memberDiscovery"), F_STR("mend", kube_error_hint(ERR_DENIED)));
 }
 
-static void on_state(void *ctx, bool, int code, const char *)
+static void on_refusal(void *ctx, int code, const char *)
 {
         struct speaker_pods *p = ctx;
 
         if (code == ERR_DENIED)
                 log_denial(p);
-        p->is_refused = code == ERR_DENIED || code == ERR_MISSING;
-        if (p->is_refused)
+        if (code < 0)
                 on_change(p, nullptr, nullptr);
 }
 
@@ -60,7 +59,7 @@ int speaker_pods_start(struct speaker_pods *p)
                 .retry_cap_ms = RETRY_MAX_MS,
                 .on_change = on_change,
                 .on_synced = on_synced,
-                .on_state = on_state,
+                .on_refusal = on_refusal,
                 .debounce_denials = true,
                 .ctx = p };
 
@@ -76,7 +75,7 @@ void speaker_pods_close(struct speaker_pods *p, struct closer *owner)
 
 bool speaker_pods_is_loading(const struct speaker_pods *p)
 {
-        return p->informer && !p->is_refused && !informer_is_synced(p->informer);
+        return informer_is_loading(p->informer);
 }
 
 struct revisions speaker_pods_revisions(const struct speaker_pods *p)

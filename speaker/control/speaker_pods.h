@@ -22,7 +22,6 @@ struct speaker_pods {
         const char *labels;
 
         struct informer *informer; /* nullptr while the watch does not run. */
-        bool is_refused;
         struct speaker_pods_listener listeners[SPEAKER_PODS_LISTENERS_MAX];
         size_t n_listeners;
 };

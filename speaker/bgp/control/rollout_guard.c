@@ -47,13 +47,13 @@ static void on_change(void *ctx, const struct object *, const struct object *)
         notify(ctx);
 }
 
-static void on_state(void *ctx, bool, int code, const char *)
+static void on_refusal(void *ctx, int, const char *)
 {
-        ((struct bgp_rollout_guard *)ctx)->are_states_refused = code == ERR_DENIED || code == ERR_MISSING;
         notify(ctx);
 }
 
-/* Starts the watch if necessary. Returns false while its list is awaited. */
+/* Starts the watch if necessary. Returns false while its list is awaited. A refused list counts as
+ * empty. */
 static bool watch_states(struct bgp_rollout_guard *g)
 {
         const struct informer_conf conf = { .type = &resource_confstates,
@@ -61,13 +61,13 @@ static bool watch_states(struct bgp_rollout_guard *g)
                 .decode = decode_state,
                 .on_change = on_change,
                 .on_synced = notify,
-                .on_state = on_state,
+                .on_refusal = on_refusal,
                 .debounce_denials = true,
                 .ctx = g };
 
         if (!g->states)
-                g->are_states_refused = informer_new(&g->states, g->host->kube, &conf) < 0;
-        return g->are_states_refused || informer_is_synced(g->states);
+                return informer_new(&g->states, g->host->kube, &conf) < 0;
+        return !informer_is_loading(g->states);
 }
 
 /* A new speaker counts only once it is Ready, because until then the report may be that of the speaker before it. */

@@ -11,7 +11,6 @@ struct bgp_rollout_guard { /* Must not be moved. */
         struct arena *arena; /* Owns `previous`. */
         const struct nodereport_bgp *previous; /* See struct bgp_rollout. */
         struct informer *states; /* nullptr until the watch is needed. */
-        bool are_states_refused; /* The list is denied or missing, and counts as empty. */
         /* bgp_rollout_guard_check() may give another answer now. A batch has been scheduled. */
         bool has_changed;
         struct buf pause; /* Why the speaker pauses the update, and the way out. Empty unless it does. */

@@ -75,6 +75,7 @@ struct model {
         bool random_faults, bookmarks;
         unsigned retry_cap_ms, idle_timeout_ms;
         bool debounce_denials;
+        unsigned n_refusals; /* Calls of on_refusal(). */
         struct buf targets; /* Path and query of every request, one per line. */
         unsigned last_list_limit;
 
@@ -413,6 +414,14 @@ static inline void on_state(void *ctx, bool ok, int code, const char *message)
                 close_informer(m);
 }
 
+static inline void on_refusal(void *ctx, int code, const char *)
+{
+        struct model *m = ctx;
+
+        ck_assert_int_eq(code, m->state_code);
+        m->n_refusals++;
+}
+
 static inline void on_bad(void *ctx, const char *, const char *name, const char *message)
 {
         struct model *m = ctx;
@@ -469,6 +478,7 @@ static inline struct informer_conf informer_conf(struct model *m)
                 .on_change = on_change,
                 .on_synced = on_synced,
                 .on_state = on_state,
+                .on_refusal = on_refusal,
                 .on_bad_object = on_bad,
                 .ctx = m };
 }

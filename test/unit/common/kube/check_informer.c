@@ -246,6 +246,7 @@ static const struct {
 TEST(debounce_reports_only_missing_permission, .rows = ARRAY_LEN(debounce_cases))
 {
         struct model m = { .rng = { 1 }, .debounce_denials = true };
+        const bool is_refused = debounce_cases[_i].code == ERR_DENIED;
         bool answered;
 
         open_client(&m);
@@ -259,8 +260,15 @@ TEST(debounce_reports_only_missing_permission, .rows = ARRAY_LEN(debounce_cases)
         fake_run_for(&m.loop, 10);
         ck_assert_msg(m.n_states == debounce_cases[_i].states && m.state_code == debounce_cases[_i].code,
                 "%s: %u states, the last %d", debounce_cases[_i].name, m.n_states, m.state_code);
+        ck_assert_uint_eq(m.n_refusals, is_refused);
+        ck_assert_int_eq(informer_is_refused(m.inf), is_refused);
+        ck_assert_int_eq(informer_is_loading(m.inf), !is_refused);
+        ck_assert_ptr_null(informer_if_usable(m.inf));
         wait_for(&m, is_watching);
         ck_assert_uint_eq(m.n_states, debounce_cases[_i].states + 1);
+        ck_assert_uint_eq(m.n_refusals, is_refused ? 2 : 0);
+        ck_assert(!informer_is_loading(m.inf));
+        ck_assert_ptr_eq(informer_if_usable(m.inf), m.inf);
         finish(&m);
 }
 
@@ -319,9 +327,11 @@ TEST(revoked_permission_is_reported)
         end_watches(&m, true);
         fake_run_for(&m.loop, 9 * 60000);
         ck_assert_uint_eq(m.n_states, 1); /* Only the outage has been reported. */
+        ck_assert_ptr_eq(informer_if_usable(m.inf), m.inf);
         fake_run_for(&m.loop, 2 * 60000);
         ck_assert_uint_eq(m.n_states, 2);
         ck_assert_int_eq(m.state_code, ERR_DENIED);
+        ck_assert_ptr_null(informer_if_usable(m.inf));
         finish(&m);
 }
 
