@@ -54,7 +54,7 @@ GATE: dict[str, Part] = {
     "corpus": stages.corpus_stage,
     "sim-quick": lambda: itertools.chain(stages.sim_stage(250, 250), stages.sim_asan_stage()),
     "values": lambda: stages.templates_stage("alerts", "gitops_edit", "invariants", "metrics_doc", "seccomp", "value_forms", "values"),
-    "scripts": lambda: iter(stages.run_pytest(*(f"test/make/test_{n}.py" for n in ("awk", "portability", "bench")), as_root=False)),
+    "scripts": lambda: iter(stages.run_pytest(*(f"test/make/test_{n}.py" for n in ("awk", "c23", "portability", "bench")), as_root=False)),
     "gate-lab": stages.gate_lab_stage,
 }
 LONG: dict[str, Part] = {

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Static checks. Each check returns one line per finding. `make lint` prints the findings; `make test` counts each check as a test."""
 
-from test.lint import awk, c_rules, calls, decisions, kubectl, markdown, read_loops, structure, tools
+from test.lint import awk, c23, c_rules, calls, decisions, kubectl, markdown, read_loops, structure, tools
 from test.lint.files import ROOT
 
 __all__ = ["CHECKS", "UNPINNED", "ROOT"]
@@ -11,6 +11,7 @@ CHECKS = [
     markdown.check_wrapping,
     kubectl.check_resource_groups,
     read_loops.check_read_loops,
+    c23.check_c23,
     c_rules.check_banned,
     c_rules.check_errors,
     c_rules.check_timers,
