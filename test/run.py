@@ -74,7 +74,7 @@ LONG: dict[str, Part] = {
                    "speaker_election", "speaker_arp_ndp", "transient_changes", "speaker_warm_start", "speaker_floating_ip"),
     "failover": e2e("failover", "failover", "failover_stay", "failover_move", "failover_forwarding", "failover_conflicts",
                     "failover_eligibility", "failover_pod_network", "failover_aftermath", "restarts", "pods", "links", "two_interfaces",
-                    "used_ips", "unusual_networks", "pauses", "pauses_mixed", "self_test", "slow_handover"),
+                    "used_ips", "unusual_networks", "pauses", "self_test", "slow_handover"),
     "bgp": lambda: after_setup("--bgp", whole_folder("bgp")),
     "kernel": lambda: stages.kernel_stage("test/kernel/test_networks.py", "test/kernel/test_failover.py", "test/kernel/test_bgp_vrf.py"),
     "faults": e2e("access", "api_faults", "api_access", "etcd_restore", "slow_cpu"),

@@ -48,7 +48,7 @@ static inline const struct pod *pod_of(const struct object *o)
 #define STATUS_SERVICE_UID_HASH "metallb.io/service-uid-hash"
 
 uint32_t status_hash_uid(const struct object *service); /* Never 0. */
-/* Returns the annotation's value in @json, or 0. MetalLB and versions before 1.2.0 do not write it. */
+/* Returns the annotation's value in @json, or 0. A status that MetalLB has written lacks it. */
 uint32_t status_read_uid_hash(const cJSON *json);
 /* True unless a status with @uid_hash belongs to another Service than the one with @service_uid_hash. */
 bool status_hash_matches(uint32_t uid_hash, uint32_t service_uid_hash);
@@ -57,7 +57,7 @@ bool status_is_for(uint32_t uid_hash, const struct object *service); /* The same
 /* On the same objects: the Service's IPs that the node announces, as ip_pair_format() writes them. */
 #define STATUS_ANNOUNCED_IPS "metallb.io/announced-ips"
 
-/* Returns the annotation's IPs in @json. MetalLB and versions up to 1.6.0 name none. */
+/* Returns the annotation's IPs in @json. A status that MetalLB has written names none. */
 struct ip_pair status_read_ips(const cJSON *json);
 
 /* A metallb.io/v1beta1 ServiceL2Status, which records the node that announces a Service. */

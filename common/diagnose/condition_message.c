@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Writes and reads the part of the Announced condition's message that says who announces. A condition has no other field for
- * that, so it is a stored format. The speakers of version 1.6.0 look for its quotes. Pure: no I/O, clock or logging. */
+ * that, so it is a stored format. Pure: no I/O, clock or logging. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>

@@ -18,7 +18,7 @@ pytest_plugins = ["test.lab.scenario_checks"]
 SERVICES = "/api/v1/namespaces/default/services"
 DEVICE_DELAY_S = 0.04  # in each direction
 STATE_FILE_S = 2  # a speaker saves its IPs within this time
-ABSENCE_S = 12  # version 1.6.0 took a condition that stayed True for 10 s as proof
+ABSENCE_S = 12  # a condition that stays True for this long is still no proof of use
 FIRST_USE_S = 5  # more than a speaker needs to probe an IP, and to probe it again
 
 

@@ -864,7 +864,7 @@ static const struct {
         const char *notified;
 } restarts[] = { { "uid-1", "" }, { "uid-2", "web " } };
 
-/* The object of "legacy" has no UID hash, like those of MetalLB and of versions before 1.2.0. */
+/* The object of "legacy" has no UID hash, like those of MetalLB. */
 TEST(restart_notifies_only_a_recreated_service, .rows = ARRAY_LEN(restarts))
 {
         const struct object web = { .ns = "default", .name = "web", .uid = restarts[_i].uid };

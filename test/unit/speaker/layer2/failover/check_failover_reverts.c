@@ -101,7 +101,7 @@ TEST(peer_with_a_new_echo_and_an_old_stamp_is_told_its_last_stamp_but_a_duplicat
         EXPECT_EQ(t.seen.message[0].echo > WEEK, _i);
 }
 
-/* A release before 1.5.0 does not notice its revert, so each of its replies has a new echo and an old stamp. */
+/* Until a peer notices its revert, each of its replies has a new echo and an old stamp. */
 TEST(stale_reply_causes_no_request)
 {
         start_as_standby(FIRST);
