@@ -3,9 +3,11 @@
 #include "speaker/layer2/memberlist/swim/tuning.h"
 
 #include <errno.h>
+#include <math.h>
 #include <string.h>
 #include <strings.h>
 
+#include "common/base/duration.h"
 #include "common/base/json.h"
 
 const struct tuning tuning_lan = {
@@ -47,52 +49,21 @@ const struct tuning tuning_wan = {
 };
 
 constexpr int DAY_MS = 86400000;
+constexpr int NS_PER_MS = 1000000;
 
 /* Parses a duration such as "300ms", "1.5h" or "2h45m" like Go's time.ParseDuration, rounding up to whole
  * milliseconds. The maximum is one day. */
 static int parse_duration(uint32_t *ret_ms, const char *text)
 {
-        static const struct {
-                const char *name;
-                double ms;
-        } units[] = { { "ns", 1e-6 }, { "us", 1e-3 }, { "\xc2\xb5s", 1e-3 }, { "\xce\xbcs", 1e-3 },
-                { "ms", 1 }, { "s", 1e3 }, { "m", 6e4 }, { "h", 3.6e6 } };
-        const char *p = text + (*text == '+');
-        double sum = 0;
+        double seconds;
 
-        if (strcmp(p, "0") == 0) {
-                *ret_ms = 0;
-                return 0;
-        }
-        if (!*p)
+        if (*text == '-')
                 return -EINVAL;
-        while (*p) {
-                double number = 0, scale = 1;
-                size_t digits = strspn(p, "0123456789"), fraction = 0, unit, i = 0;
-
-                for (size_t d = 0; d < digits; d++)
-                        number = number * 10 + (p[d] - '0');
-                p += digits;
-                if (*p == '.') {
-                        fraction = strspn(++p, "0123456789");
-                        for (size_t d = 0; d < fraction; d++)
-                                number += (p[d] - '0') * (scale /= 10);
-                        p += fraction;
-                }
-                unit = strcspn(p, ".0123456789");
-                while (i < ARRAY_LEN(units) &&
-                        (strlen(units[i].name) != unit || memcmp(units[i].name, p, unit) != 0))
-                        i++;
-                if (digits + fraction == 0 || i == ARRAY_LEN(units))
-                        return -EINVAL;
-                sum += number * units[i].ms;
-                p += unit;
-        }
-        if (sum > DAY_MS)
+        if (!duration_parse(&seconds, text))
+                return -EINVAL;
+        if (seconds > DAY_MS / 1000.0)
                 return -ERANGE;
-        *ret_ms = (uint32_t)sum;
-        if (*ret_ms < sum)
-                ++*ret_ms;
+        *ret_ms = (uint32_t)((llround(seconds * 1e9) + NS_PER_MS - 1) / NS_PER_MS);
         return 0;
 }
 
