@@ -1270,6 +1270,39 @@ TEST(slow_restore_changes_only_what_new_services_have_taken, .rows = 50)
         ipam_fixture_fini(&r->w);
 }
 
+static const struct {
+        const char *commands[4];
+        enum forgetful_result result;
+} second_families[] = {
+        /* Only the grace period keeps the IPv4 address, which is not in the requested pool any more. */
+        { { "pool p0 10.0.1.0/30 fd00::/126", "pool p1 10.0.0.0/30 broken" }, FORGETFUL_NO_DIFFERENCE },
+        /* The IPv4 address stays in its pool, and the Service gets its former IPv6 address back. */
+        { { "svc s0 46 require ip=10.0.0.0,fd00::2", "svc s0 4" }, FORGETFUL_TIE_BROKEN },
+};
+
+TEST(comparison_tells_the_grace_period_from_a_former_ip, .rows = ARRAY_LEN(second_families))
+{
+        CLEANUP(freep) struct run *r = xcalloc(1, sizeof(*r));
+        struct forgetful twin;
+
+        ipam_fixture_init(&r->w, 0);
+        run_command(r, "orphans 3000");
+        run_command(r, "pool p0 10.0.0.0/30 fd00::/126");
+        run_command(r, "svc s0 4");
+        ipam_fixture_plan(&r->w, "d/s0");
+        for (const char *const *command = second_families[_i].commands; *command; command++) {
+                run_command(r, "%s", *command);
+                ipam_fixture_plan(&r->w, "d/s0");
+        }
+        run_command(r, "svc s0 46 require pool=p0");
+        forgetful_init(&twin, &r->w, "d/s0");
+        ipam_fixture_plan(&r->w, "d/s0");
+        ck_assert_msg(
+                forgetful_compare(&twin, &r->m) == second_families[_i].result, "%s", buf_str(&r->w.out));
+        forgetful_fini(&twin);
+        ipam_fixture_fini(&r->w);
+}
+
 int main(void)
 {
         printf("MODEL_SEED=%llu MODEL_OPS=%llu\n", env_number("MODEL_SEED", 20261122),
