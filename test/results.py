@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 PASS, FAIL, SKIP, LATE = "passed", "failed", "skipped", "late"
 EARLIER = "earlier"  # did not run, because it has passed on this tree
-Env = tuple[tuple[str, str], ...]
+type Env = tuple[tuple[str, str], ...]
 
 
 @dataclass(frozen=True)

@@ -12,7 +12,7 @@ from test.lab.sandbox import ROOT
 
 TABLE_ROW = re.compile(r"^\| (.+?) +\| (-?(?:\d[\d.]*(?:e[-+]\d+)?|inf))([^(|]*?) [(|]", re.M)
 
-Results = dict[str, tuple[float, str]]  # the value and the unit of each row
+type Results = dict[str, tuple[float, str]]  # the value and the unit of each row
 
 
 def parse(output: str) -> Results:

@@ -28,7 +28,7 @@ print(usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1024)
 sys.exit(code not in (0, 2))
 """
 
-Object = dict[str, Any]
+type Object = dict[str, Any]
 
 
 @dataclass(frozen=True, order=True)

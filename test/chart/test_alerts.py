@@ -27,7 +27,7 @@ A_AGAIN = A.replace('job="metallb"', 'job="kubernetes-pods"')
 USED, TOTAL = "metallb_allocator_addresses_in_use_total", "metallb_allocator_addresses_total"
 DAY = 86400
 
-Series = dict[str, str]
+type Series = dict[str, str]
 
 
 def announced(target: str, ip: str = "10.0.0.1", values: str = "1x60", protocol: str = "layer2", service: str = "web") -> Series:

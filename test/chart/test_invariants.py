@@ -95,7 +95,7 @@ def test_nothing_else_is_rendered() -> None:
 
 
 # Required fields of the workloads and Pod templates. The expected value is a function of the mode where chart and manifests differ.
-Check = Callable[[str], Any]
+type Check = Callable[[str], Any]
 TABLE: list[tuple[str, Check, Any]] = [
     ("selector of the Deployment", lambda m: MODES[m].get("Deployment")["spec"]["selector"],
      lambda m: {"matchLabels": selector(m, "controller")}),

@@ -9,9 +9,9 @@ from collections.abc import Callable
 from html import escape
 from typing import Any
 
-Point = tuple[float, float]  # time, value
-Series = dict[str, list[Point]]  # by legend name
-Labels = list[dict[str, str]]  # the rows of a table
+type Point = tuple[float, float]  # time, value
+type Series = dict[str, list[Point]]  # by legend name
+type Labels = list[dict[str, str]]  # the rows of a table
 
 COLUMN, ROW, GAP = 50, 30, 4
 HEIGHT = 31  # in grid units: down to the first row of "Failover"

@@ -19,7 +19,7 @@ FAILBACK_S = 2
 SPEAKER_ARGS = [f"--failback-delay={FAILBACK_S}", "--metrics-plain-http", "--port=9120"]
 PROBE_INTERVAL_MS = 5
 EXCLUDE = "node.kubernetes.io/exclude-from-external-load-balancers"
-Restore = Callable[[], Any]
+type Restore = Callable[[], Any]
 
 
 @dataclass(frozen=True)

@@ -14,7 +14,7 @@ from test.lab import frames, network
 from test.lab.lab import Node
 from test.lab.scenario import Scenario
 
-Handler = Callable[[list[bytes]], list[bytes]]  # takes the frames that have arrived, and returns the frames to send
+type Handler = Callable[[list[bytes]], list[bytes]]  # takes the frames that have arrived, and returns the frames to send
 
 
 def port_state(port: str, forwarding: bool) -> str:

@@ -21,7 +21,7 @@ from test.lab.programs import Program
 
 PORT = 9090
 TOKEN_PATH = "/var/run/secrets/kubernetes.io/serviceaccount/token"
-Sample = tuple[dict[str, str], float]
+type Sample = tuple[dict[str, str], float]
 
 
 def token(lab: Lab, namespace: str, account: str) -> Path:

@@ -14,7 +14,7 @@ from test.lab.lab import tool
 from test.lint.awk import AWKS, findings
 from test.lint.files import ROOT, sources
 
-Awk = Callable[..., str]
+type Awk = Callable[..., str]
 
 
 @pytest.fixture(params=AWKS)

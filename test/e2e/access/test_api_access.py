@@ -22,7 +22,7 @@ LAB = {"nodes": 1}
 PROGRAMS = REVIVE = False
 POOL = "10.4.8.70-10.4.8.71"
 NAME = "kubernetes.default.svc"  # is in the API server's certificate; only a test's own proxy or DNS server resolves it
-Result = subprocess.CompletedProcess[str]
+type Result = subprocess.CompletedProcess[str]
 
 
 @pytest.fixture(autouse=True)

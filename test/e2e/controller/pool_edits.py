@@ -15,7 +15,7 @@ POOLS = f"{METALLB}/namespaces/{NAMESPACE}/ipaddresspools"
 FORMER_IPS = "metallb.io/FormerIPs"
 DUAL: dict[str, Any] = {"ipFamilyPolicy": "RequireDualStack"}
 SHARED = {"metallb.io/allow-shared-ip": "dns"}
-IPs = dict[str, list[str]]
+type IPs = dict[str, list[str]]
 
 
 def services(lab: Lab, namespace: str = "default") -> list[dict[str, Any]]:

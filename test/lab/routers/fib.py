@@ -21,7 +21,7 @@ RTA_DST, RTA_GATEWAY, RTA_MULTIPATH, RTA_VIA = 1, 5, 9, 18
 PROTOCOLS = (12, 186)  # RTPROT_BIRD, RTPROT_BGP
 BUFFER_BYTES = 64 << 20
 
-NextHops = dict[str, int]  # the weight of each neighbor, by name; an unknown next hop appears as its address
+type NextHops = dict[str, int]  # the weight of each neighbor, by name; an unknown next hop appears as its address
 
 
 def _records(data: bytes, header: str) -> Iterator[tuple[int, bytes]]:

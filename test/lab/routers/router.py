@@ -17,7 +17,7 @@ from test.lab.routers import fib, wiring
 from test.lab.routers.model import ROUTER_ASN, Neighbor, Path, Session, as_prefix
 
 TIMEOUT_S, POLL_S = 60, 0.1
-Names = Iterable[str] | None  # of neighbors; None means all
+type Names = Iterable[str] | None  # of neighbors; None means all
 
 
 def program_argv(tree: str, program: str) -> list[str]:
