@@ -185,7 +185,7 @@ def gossip() -> Iterator[Row]:
         primary, ips = set_up(lab)
         observations = [cut(lab, primary, ips) for _ in range(ROUNDS)]
         yield Row(f"gossip cut on the owner: split brain, in all of {ROUNDS}", sum(a.worst("double_ms") for a in observations), 0, " ms")
-        yield Row("gossip cut on the owner: other nodes that replied", len(set().union(*(a.macs for a in observations)) - {primary.mac}), 0)
+        yield Row("gossip cut on the owner: other nodes that replied", len({*a.macs for a in observations} - {primary.mac}), 0)
         yield Row("gossip cut on the owner: datagrams lost", sum(f.lost for a in observations for f in a.clients.values()), 0)
 
 

@@ -58,7 +58,7 @@ def compare_methods(lab: Lab, upstream: UpstreamSpeakers) -> Iterator[Row]:
                                ("all at once", lambda m: m.all_at_once(start_spread=1), 0),
                                ("all at once, one old speaker stops 0.3 s late", lambda m: m.all_at_once(stop_spread=0.3), None)):
         rounds = [method(Migration(lab, upstream)) for _ in range(ROUNDS)]
-        ips = [m for outcome in rounds for m in outcome.ips.values()]
+        ips = [*outcome.ips.values() for outcome in rounds]
         yield Row(f"migration, {what}: resets", sum(m.resets for m in ips), goal, "", f"of {CONNECTIONS * len(ips)} connections")
         yield Row(f"migration, {what}: moves of one IP", max(m.moves for m in ips), goal)
         yield Row(f"migration, {what}: ARP silence, the longest", max(m.silence for m in ips) * 1000, None, " ms",

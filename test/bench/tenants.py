@@ -104,7 +104,7 @@ class Tenants:
         return (after - before - (cpu_ms(self.speaker) - after)) / NEW_SERVICES
 
     def commands(self) -> dict[Goal, float]:
-        objects = [o for i in range(self.n) for o in self.configuration(i)]
+        objects = [*self.configuration(i) for i in range(self.n)]
         objects[0]["spec"]["addresses"] = ["10.31.0.0/28"]
         objects += self.lab.api.items(bgp.path(self.lab, "BGPPeer"))
         file = self.lab.dir / "tenants.json"

@@ -402,7 +402,7 @@ def test_only_the_pool_that_a_service_waits_for_is_exhausted(groups: list[dict[s
 
 def test_each_alert_has_a_case(groups: list[dict[str, Any]]) -> None:
     rules = {r["alert"] for g in groups for r in g["rules"]}
-    assert rules == set().union(*(firing for _, _, firing in CASES.values()))
+    assert rules == {*firing for _, _, firing in CASES.values()}
 
 
 @pytest.mark.parametrize("name", ["full, as two controllers say", "IPv4 is full, and a Service waits"])
@@ -481,7 +481,7 @@ def test_leader_of_one_cluster_does_not_stand_in_for_another(tmp_path: Path) -> 
 
 
 def targets() -> list[dict[str, Any]]:
-    return [t for p in dashboard()["panels"] for t in p.get("targets", [])]
+    return [*p.get("targets", []) for p in dashboard()["panels"]]
 
 
 def test_every_query_follows_the_cluster_variable() -> None:

@@ -282,8 +282,8 @@ def test_manifests_match_the_chart() -> None:
 
 def test_docs_and_chart_agree_on_the_minimum_kubernetes() -> None:
     """The minimum is 1.25, where the API server enforces the CRDs' validation rules by default."""
-    documented = {version for page in (CHART / "README.md", *(ROOT / "docs").glob("*.md"))
-                  for version in re.findall(r"Kubernetes (1\.\d+) or later", page.read_text())}
+    pages = (CHART / "README.md", *(ROOT / "docs").glob("*.md"))
+    documented = {*re.findall(r"Kubernetes (1\.\d+) or later", page.read_text()) for page in pages}
     assert len(documented) == 1 and f'\nkubeVersion: ">= {documented.pop()}.0-0"\n' in (CHART / "Chart.yaml").read_text()
 
 

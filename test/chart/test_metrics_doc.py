@@ -21,8 +21,8 @@ def documented() -> dict[str, tuple[str, list[str]]]:
 
 
 def test_every_metric_is_documented() -> None:
-    programs = [p for top in ("cli", "common", "controller", "speaker") for p in (ROOT / top).rglob("*.c")]
-    in_source = {name for p in programs for name in NAME.findall(p.read_text())}
+    programs = [*(ROOT / top).rglob("*.c") for top in ("cli", "common", "controller", "speaker")]
+    in_source = {*NAME.findall(p.read_text()) for p in programs}
     assert len(in_source) > 70
     assert documented().keys() == in_source
 

@@ -130,7 +130,7 @@ def chart_without_defaults(paths: list[str], directory: Path) -> Path:
 def test_groups_of_nulls_have_every_kind_of_key() -> None:
     assert {"ipAddressPools", "speaker.extraArgs", "speaker.tolerations", "speaker.command", "speaker.labels", "fullnameOverride",
             "controller.securityContext", "tls.minVersion", "speaker.livenessProbe.port", "rbac.findOthers",
-            "prometheus.prometheusRule.staleConfig.labels.severity"} <= {path for paths in NULL_GROUPS.values() for path in paths}
+            "prometheus.prometheusRule.staleConfig.labels.severity"} <= {*paths for paths in NULL_GROUPS.values()}
 
 
 @pytest.mark.parametrize("monitor", ["podMonitor", "serviceMonitor"])

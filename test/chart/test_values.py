@@ -737,7 +737,7 @@ def test_labels_need_no_quotes() -> None:
 def types(o: Any, path: str = "") -> set[tuple[str, str]]:
     """Returns the path and type of every leaf value."""
     if isinstance(o, (dict, list)):
-        return set().union(*(types(v, f"{path}/{k}") for k, v in (o.items() if isinstance(o, dict) else enumerate(o))))
+        return {*types(v, f"{path}/{k}") for k, v in (o.items() if isinstance(o, dict) else enumerate(o))}
     return {(path, type(o).__name__)}
 
 

@@ -169,13 +169,13 @@ def _loss(port: str) -> list[str]:
 
 
 def connect(net: Network, nodes: list[Host]) -> str:
-    ports = [port for node in nodes for port in net.ports(node.name)]
-    script = batch("ip", [command for node in nodes for command in _switch_side(net, node)])
+    ports = [*net.ports(node.name) for node in nodes]
+    script = batch("ip", [*_switch_side(net, node) for node in nodes])
     script += batch("bridge", [f"vlan add dev {port} vid {VLAN}" for port in ports])
     for node in nodes:
         script += batch(f"ip -n {node.name}", _lan(net, node, nodes) + (_vlan(net, node) if net.vlan else []))
         script += _ipvlan(node) if net.ipvlan else ""
-    return script + batch("tc", [command for port in ("vec0", *ports) if net.lossy for command in _loss(port)])
+    return script + batch("tc", [*_loss(port) for port in ("vec0", *ports) if net.lossy])
 
 
 def disconnect(net: Network, nodes: list[Host]) -> str:

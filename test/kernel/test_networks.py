@@ -91,7 +91,7 @@ class TestEveryNetwork:
         for ip in lab.ips:
             answers = [lab.replies(ip) for _ in range(5)]
             if lab.kernels_reply_for(ip):
-                assert {mac for macs in answers for mac in macs} == {node.mac for node in lab.nodes}
+                assert {*macs for macs in answers} == {node.mac for node in lab.nodes}
                 lab.wait("a standby warns about strictARP", lambda: lab.speakers[lab.standby.name].lines(event="strictARP"))
                 continue
             assert [macs for macs in answers if macs not in ([], [lab.owner.mac])] == []

@@ -281,8 +281,8 @@ class AllocationChecker:
         check covers only Services without requests and pools without restrictions."""
         services = self.lab.api.get(SERVICES)["items"]
         pools = self.lab.api.get(POOLS)["items"]
-        assigned_ips = {ip for s in services for ip in ips_of(s)}
-        free = set().union(*(pool_addresses(p) for p in pools if p["spec"].get("autoAssign", True))) - assigned_ips
+        assigned_ips = {*ips_of(s) for s in services}
+        free = {*pool_addresses(p) for p in pools if p["spec"].get("autoAssign", True)} - assigned_ips
         found = [f"{name_of(s)} waits although {sorted(free)[:3]} are free" for s in services
                  if s["spec"]["type"] == "LoadBalancer" and not ips_of(s) and free and is_plain(s)]
         found += [f"{ip} is {describe(s)}'s and {describe(o)}'s" for s in services for ip in ips_of(s)

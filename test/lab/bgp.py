@@ -68,7 +68,7 @@ def dual_stack_service(lab: Lab, name: str, pods: list[Pod], **kw: Any) -> list[
 
 def delete_all(lab: Lab) -> None:
     """Deletes the BGP objects and the Secrets with passwords, and waits until that has taken effect."""
-    deleted = [o for kind in PLURALS for o in lab.api.delete(path(lab, kind))["items"]]
+    deleted = [*lab.api.delete(path(lab, kind))["items"] for kind in PLURALS]
     lab.api.delete(f"/api/v1/namespaces/{lab.namespace}/secrets?fieldSelector=type%3D{SECRET_TYPE}")
     if deleted:
         time.sleep(DELETION_DELAY_S + 0.2)

@@ -137,7 +137,7 @@ def draw(dashboard: dict[str, Any], query_series: Callable[[dict[str, Any]], Ser
         if panel["type"] == "table":
             out += table(b, panel, query_table(panel["targets"][0]))
             continue
-        series = {name: points for target in panel["targets"] for name, points in query_series(target).items()}
+        series = {**query_series(target) for target in panel["targets"]}
         if panel["type"] == "timeseries":
             out += lines(b, unit, series, start, end)
         else:

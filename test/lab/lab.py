@@ -507,8 +507,7 @@ class Lab:
         assign an IP from a deleted pool."""
         def allocated() -> list[str] | NotYet:
             found = self.addresses(name, namespace)
-            ranges = [r for p in self.api.items(f"{METALLB}/ipaddresspools")
-                      for r in p["spec"]["addresses"]]
+            ranges = [*p["spec"]["addresses"] for p in self.api.items(f"{METALLB}/ipaddresspools")]
             return found if found and any(range_contains(found[0], r) for r in ranges) else NotYet(f"{found} of {ranges}")
         return self.wait_for(f"Service {namespace}/{name} has an address", allocated, timeout)[0]
 

@@ -49,7 +49,7 @@ class MonitoredLab:
         self.account = token(lab, "monitoring", "prometheus")
         endpoints(lab, found)
         monitors = found.of("ServiceMonitor") + found.of("PodMonitor")
-        groups = [g for o in found.of("PrometheusRule") for g in o["spec"]["groups"]]
+        groups = [*o["spec"]["groups"] for o in found.of("PrometheusRule")]
         for rule in (r for g in groups for r in g["rules"]):
             shorten(rule)
         self.prometheus = Prometheus(lab, [scrape_config(lab, found, m, self.account) for m in monitors], groups)

@@ -97,7 +97,7 @@ class Scenario:
 
     @property
     def ips(self) -> list[str]:
-        return [ip for ips in self.services.values() for ip in ips]
+        return [*ips for ips in self.services.values()]
 
     def order(self) -> list[Node]:
         """Returns the nodes in the election order of the first Service."""

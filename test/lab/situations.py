@@ -465,7 +465,7 @@ def changes_after_yielding(labs: Labs) -> Outcome:
         def yielded() -> bool | NotYet:
             link.send(frames.arp(host.mac, ip4, ip4))
             link.send(frames.advertisement(host.mac, ip6, ip6))
-            macs = {mac for ip in s.ips for mac in lab.client.who_has(ip, 0.1)}
+            macs = {*lab.client.who_has(ip, 0.1) for ip in s.ips}
             return macs == {host.mac} or NotYet(macs)
         lab.wait_for("only the other host answers", yielded, 10)
 

@@ -110,4 +110,4 @@ def check_tidy() -> list[str]:
     files = [f for f, m in entries.items() if not m.exists()]
     with ThreadPoolExecutor(os.cpu_count() or 2) as pool:
         findings = pool.map(run_batch, (files[n:n + 8] for n in range(0, len(files), 8)))
-        return sorted({line for lines in findings for line in lines})
+        return sorted({*lines for lines in findings})

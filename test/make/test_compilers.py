@@ -77,7 +77,7 @@ def test_the_unit_tests_and_the_fuzz_corpora_pass(name: str, tmp_path_factory: p
     names = [path.name for path in stages.unit_programs("release", "gcc", ())]
     built = build(name, tmp_path_factory, "fuzzers", *("{}/unit/" + test for test in names))
     with ThreadPoolExecutor(os.cpu_count()) as pool:
-        results = [r for rows in pool.map(stages.run_unit, (built / "unit" / test for test in names)) for r in rows]
+        results = [*rows for rows in pool.map(stages.run_unit, (built / "unit" / test for test in names))]
     failed = [r.name for r in results if r.outcome != stages.PASS]
     assert results and not failed, "\n".join(failed)
     r = make_with(name, built, "replay")

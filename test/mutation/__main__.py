@@ -29,7 +29,7 @@ def main() -> int:
     if subprocess.run(["make", "-s", f"-j{args.jobs}", *cases.make_arguments(subject, programs)], cwd=cases.ROOT).returncode != 0:
         return 1
     skipped = hunt.read_last_run(subject) if args.survivors else {}
-    tests = [case for name in programs for case in cases.cases_of(subject, name)]
+    tests = [*cases.cases_of(subject, name) for name in programs]
     hunt.hunt(subject, [m for m in mutants if m.name not in skipped and re.search(args.mutants, m.name)], tests, args.jobs, args.budget)
     findings = hunt.findings(subject, mutants, tests)
     for requirement, lines in findings.items():

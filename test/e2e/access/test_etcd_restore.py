@@ -55,7 +55,7 @@ def test_programs_relist_after_an_etcd_restore(lab: Lab, pool: str) -> None:
     lab.service("new", lab.web)
 
     def recovered() -> bool | NotYet:
-        ips = [ip for name in ("kept", "returns", "rival", "new") for ip in lab.addresses(name)]
+        ips = [*lab.addresses(name) for name in ("kept", "returns", "rival", "new")]
         assert len(ips) == len(set(ips)), f"an IP is assigned twice: {ips}"
         return (len(ips) == 3 and all(restore_logs(lab).values())) or NotYet(f"{ips} {restore_logs(lab)}")
     lab.wait_for("every program logs the restore, and the new Service has an IP", recovered, NOTICED_S)

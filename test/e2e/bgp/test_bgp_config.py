@@ -45,7 +45,7 @@ def announce(lab: Lab, routers: list[Router], name: str, **kw: Any) -> str:
 
 
 def all_paths(routers: list[Router]) -> list[Path]:
-    return [path for r in routers for paths in r.table().values() for path in paths.values()]
+    return [*paths.values() for r in routers for paths in r.table().values()]
 
 
 def test_invalid_objects_stop_nothing_else(lab: Lab, routers: list[Router], block: str) -> None:

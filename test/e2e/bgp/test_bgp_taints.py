@@ -106,5 +106,5 @@ def test_a_drained_node_draws_no_traffic_when_its_speaker_restarts_with_a_slow_a
         time.sleep(3)
     finally:
         broken = [client.stop(5) + client.resets for client in clients]
-    assert {hop for watch in watches for change in watch.stop() for hop in change.next_hops} <= set(s.others)
+    assert {*change.next_hops for watch in watches for change in watch.stop()} <= set(s.others)
     assert broken == [0] * len(clients)

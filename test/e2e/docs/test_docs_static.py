@@ -125,7 +125,7 @@ def test_flag_reference_is_current() -> None:
 @pytest.fixture(scope="module")
 def sources() -> list[str]:
     """Returns the code of the controller and the speaker, without comments."""
-    paths = [p for top in ("common", "controller", "speaker") for p in (ROOT / top).rglob("*.[ch]")]
+    paths = [*(ROOT / top).rglob("*.[ch]") for top in ("common", "controller", "speaker")]
     return [C_TOKEN.sub(lambda m: m[1] or "", p.read_text()) for p in paths]
 
 

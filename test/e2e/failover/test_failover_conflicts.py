@@ -19,7 +19,7 @@ pytest_plugins = ["test.lab.scenario_checks"]
 
 
 def nodes_seen(outcome: Outcome) -> set[str]:
-    return {name for m in outcome.ips.values() for name in m.responders} & set(outcome.scenario.lab.speakers)
+    return {*m.responders for m in outcome.ips.values()} & set(outcome.scenario.lab.speakers)
 
 
 def warnings(outcome: Outcome) -> list[str]:

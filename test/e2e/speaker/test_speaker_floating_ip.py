@@ -94,7 +94,7 @@ def warnings(lab: Lab, name: str) -> list[str]:
 
 def assert_no_alarm(lab: Lab, name: str) -> None:
     assert condition(lab, name)["status"] == "True" and not warnings(lab, name)
-    assert not [line for s in lab.speakers.values() for line in s.lines(event="strictARP")]
+    assert not [*s.lines(event="strictARP") for s in lab.speakers.values()]
     assert "ok        strictARP" in plugin(lab, "check", code=0)
 
 

@@ -28,8 +28,7 @@ def web(lab: Lab) -> Web:
 
 
 def ownership_logs(lab: Lab) -> list[dict[str, Any]]:
-    return [line for s in lab.speakers.values()
-            for event in ("serviceWithdrawn", "serviceAnnounced") for line in s.lines(event=event)]
+    return [*s.lines(event=event) for s in lab.speakers.values() for event in ("serviceWithdrawn", "serviceAnnounced")]
 
 
 class AssertNoFailover:

@@ -96,7 +96,7 @@ class Frr(Router):
         return {name: _session(peer) for name, peer in self.neighbor_details().items()}
 
     def prefixes(self) -> set[str]:
-        return {prefix for family in (4, 6) for prefix in self.show(f"bgp ipv{family} unicast").get("routes", {})}
+        return {*self.show(f"bgp ipv{family} unicast").get("routes", {}) for family in (4, 6)}
 
     def paths(self, prefix: str) -> dict[str, Path]:
         found = self.show(f"bgp ipv{family_of(prefix)} unicast {as_prefix(prefix)}").get("paths", [])

@@ -12,7 +12,7 @@ STATES = ("Unknown", "Idle", "Connect", "Active", "OpenSent", "OpenConfirm", "Es
 
 
 def _path(path: dict[str, Any]) -> Path:
-    fields = {key: value for attribute in path["attrs"] for key, value in attribute.items()}
+    fields = {**attribute for attribute in path["attrs"]}
     return Path(fields["nexthop"], tuple(asn for segment in fields["as_paths"] or [] for asn in segment["asns"]))
 
 
