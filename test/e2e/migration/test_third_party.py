@@ -11,9 +11,8 @@ from test.lab.lab import API_PORT, Lab, Node, tool
 from test.lab.pki import write_kubeconfig
 from test.lab.process import NotYet, Process
 
-ZONE, HOSTNAME = "lab.example", "external-dns.alpha.kubernetes.io/hostname"
-DNS_ANNOTATIONS = {HOSTNAME: f"web.{ZONE}", "external-dns.alpha.kubernetes.io/ttl": "60",
-                   "external-dns.alpha.kubernetes.io/access": "public"}
+ZONE, HOSTNAME = "lab.example", "external-dns.kubernetes.io/hostname"
+DNS_ANNOTATIONS = {HOSTNAME: f"web.{ZONE}", "external-dns.kubernetes.io/ttl": "60", "external-dns.kubernetes.io/access": "public"}
 SERVICE = "/api/v1/namespaces/default/services/web"
 
 

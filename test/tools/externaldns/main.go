@@ -13,15 +13,13 @@ import (
 	"os"
 	"time"
 
-	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/tools/clientcmd"
-
 	"sigs.k8s.io/external-dns/endpoint"
+	"sigs.k8s.io/external-dns/pkg/apis/externaldns"
 	"sigs.k8s.io/external-dns/plan"
 	"sigs.k8s.io/external-dns/provider"
 	"sigs.k8s.io/external-dns/provider/inmemory"
 	"sigs.k8s.io/external-dns/registry"
+	"sigs.k8s.io/external-dns/registry/txt"
 	"sigs.k8s.io/external-dns/source"
 )
 
@@ -70,15 +68,16 @@ func once(ctx context.Context, from source.Source, to registry.Registry) error {
 
 func main() {
 	ctx := context.Background()
-	config, err := clientcmd.BuildConfigFromFlags("", os.Args[1])
+	config := externaldns.NewConfig()
+	must(config.ParseFlags([]string{"--kubeconfig", os.Args[1], "--source", "service", "--provider", "inmemory", "--policy", "sync",
+		"--txt-prefix", "own-", "--txt-owner-id", os.Args[3]}))
+	sourceConfig, err := source.NewSourceConfig(config)
 	must(err)
-	client, err := kubernetes.NewForConfig(config)
+	client, err := sourceConfig.ClientGenerator().KubeClient()
 	must(err)
-	from, err := source.NewServiceSource(ctx, client, "", "", "", false, "", false, false, false, nil, false,
-		labels.Everything(), false, false, false)
+	from, err := source.NewServiceSource(ctx, client, sourceConfig)
 	must(err)
-	zone := inmemory.NewInMemoryProvider(inmemory.InMemoryInitZones([]string{os.Args[2]}))
-	to, err := registry.NewTXTRegistry(zone, "own-", "", os.Args[3], 0, "", records, nil, false, nil)
+	to, err := txt.New(config, inmemory.NewInMemoryProvider(inmemory.InMemoryInitZones([]string{os.Args[2]})))
 	must(err)
 	for ; ; time.Sleep(500 * time.Millisecond) {
 		if err := once(ctx, from, to); err != nil {
