@@ -21,6 +21,9 @@ jobs:
         with:
           persist-credentials: false
       - uses: actions/setup-python@v7 # reads .python-version
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 26
       - id: pages
         if: github.event_name == 'push' && vars.PUBLISH_SITE == 'true'
         uses: actions/configure-pages@v6

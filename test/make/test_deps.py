@@ -71,11 +71,11 @@ class Setup:
         assert deps.returncode == 0, output
         return output
 
-    def missing_with(self, program: Path, script: str) -> list[str]:
+    def missing_with(self, program: Path, script: str, *options: str) -> list[str]:
         """Returns what a machine with an empty cache lacks, if the program is this script."""
         write_script(program, script)
         env = self.env | {"XDG_CACHE_HOME": str(program.parent)}
-        r = subprocess.run([self.checkout / "test/deps", "--check"], env=env, capture_output=True, text=True)
+        r = subprocess.run([self.checkout / "test/deps", *options, "--check"], env=env, capture_output=True, text=True)
         assert r.stderr.startswith("deps: missing: "), r.stderr
         return r.stderr.split()
 
@@ -176,6 +176,25 @@ def test_only_a_missing_gcc_or_python_is_downloaded(setup: Setup, tmp_path: Path
 
 def test_an_old_gcc_is_replaced(setup: Setup, tmp_path: Path) -> None:
     assert "newest/gcc" in setup.missing_with(tmp_path / "bin/gcc", "echo 15.3.0")
+
+
+@pytest.mark.parametrize("options,script,is_downloaded", [
+    (["--site"], "exit 127", True), (["--site"], "echo 25", True), (["--site"], "echo 26", False), ([], "exit 127", False)])
+def test_only_the_site_replaces_a_missing_or_old_node(setup: Setup, tmp_path: Path, options: list[str], script: str,
+                                                      is_downloaded: bool) -> None:
+    write_script(tmp_path / "bin/npm", "")
+    missing = setup.missing_with(tmp_path / "bin/node", script, *options)
+    assert ("newest/node" in missing, "npm" in missing) == (is_downloaded, is_downloaded)
+
+
+@pytest.mark.parametrize("version,is_kept", [(25, True), (26, False)])
+def test_a_downloaded_node_is_used_until_the_machine_has_a_new_one(setup: Setup, tmp_path: Path, version: int, is_kept: bool) -> None:
+    setup.offer_kubectl(pinned=True)
+    downloaded_npm = write_script(setup.tools.parent / "bin/npm", "")
+    write_script(tmp_path / "bin/npm", "")
+    write_script(tmp_path / "bin/node", f"echo {version}")
+    setup.run()
+    assert downloaded_npm.exists() == is_kept
 
 
 @pytest.fixture

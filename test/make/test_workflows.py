@@ -18,7 +18,7 @@ MAKE_CALL = re.compile(r'(?:sudo )?make (?P<target>[a-z-]+)(?: [A-Z_]+=[\w"$./]+
 # The oldest major version of each action that the workflows may use. Older ones are outdated, and some need Node 20, which is retired.
 OLDEST_ACTIONS = {"actions/checkout": 7, "actions/cache": 6, "actions/cache/restore": 6, "actions/configure-pages": 6,
                   "actions/upload-pages-artifact": 5, "actions/deploy-pages": 5, "docker/login-action": 4, "sigstore/cosign-installer": 4,
-                  "actions/setup-python": 7}
+                  "actions/setup-python": 7, "actions/setup-node": 7}
 
 
 def test_actionlint_accepts_the_workflows() -> None:
