@@ -2,6 +2,8 @@ module metallb-c/test/gitops
 
 go 1.27
 
+// The engine of Argo CD 3.5, with its versions of the libraries. 3.6 has dropped the structured merge diff, which earlier versions
+// use with ServerSideApply=true, so it could not test that mode.
 require (
 	github.com/argoproj/argo-cd/gitops-engine v0.0.0-20260914071520-c9c369efcc5b
 	github.com/go-logr/logr v1.4.3

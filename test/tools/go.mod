@@ -2,6 +2,7 @@ module metallb-c/test/tools
 
 go 1.27
 
+// These are compiled only if their download fails, so they keep the minor versions that test/deps downloads.
 tool (
 	helm.sh/helm/v3/cmd/helm
 	k8s.io/kubernetes/cmd/kube-apiserver

@@ -2,6 +2,7 @@ module metallb-c/test/interop/peer
 
 go 1.27
 
+// The peer stands for a speaker of MetalLB 0.16.2, which uses this version.
 require github.com/hashicorp/memberlist v0.6.0
 
 require (
