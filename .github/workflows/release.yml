@@ -25,7 +25,7 @@ jobs:
       - uses: actions/setup-python@v7 # reads .python-version
       - uses: sigstore/cosign-installer@v4.1.2 # it has no tag v4
         with:
-          cosign-release: v2.6.0
+          cosign-release: v3.0.4 # as newest/cosign in test/deps, with which `make publish` is tested
       - uses: docker/login-action@v4
         with:
           registry: ghcr.io
