@@ -2,7 +2,7 @@
 """Measures failover for IPv4 and IPv6 together, as a client sees it, and compares it with keepalived. Takes about 20 minutes.
 
     FAILOVER_ROWS     a regular expression that selects measurements by name: "power loss rounds", "quiet period", "at rest", and the
-                      names in failover_situations.py, which begin with "stay:", "move:", "one owner:" or "first use:"
+                      names in failover_situations.py, which begin with "stay:", "move:", "move and return:", "one owner:" or "first use:"
     RING_ROUNDS       rounds of each repeated measurement (20)
     FAILOVER_QUIET_S  length of the quiet period (600)
     FAILOVER_NODES    number of nodes for the cost at rest (20)"""

@@ -57,6 +57,15 @@ class Move(Situation):
         return impact_rows(self.name, outcome, self.goal_ms, 1)
 
 
+class MoveAndReturn(Situation):
+    """A fault after which the IP moves, and returns when its node has recovered."""
+
+    GROUP = "move and return"
+
+    def rows(self, outcome: Outcome) -> Iterator[Row]:
+        return impact_rows(self.name, outcome, self.goal_ms, 2)
+
+
 class OneOwner(Situation):
     """The speakers cannot hear each other. The goal is for the time from the fault until only the final owner answers."""
 
@@ -88,12 +97,20 @@ def failback(labs: Labs) -> Outcome:
     return situations.start_kube_proxy(situations.reboot_without_kube_proxy(labs).scenario)
 
 
+def first_pause(labs: Labs) -> Outcome:
+    s = labs.scenario()
+    s.serve()
+    return situations.first_pause(s)
+
+
 SITUATIONS = [
     Situation("rolling update, 3 nodes", situations.rolling_update),
     *(Situation(f"speaker crashes and is down for {s} s", partial(situations.speaker_restart, down=s)) for s in (2, 10)),
-    *(Situation(f"speaker paused for {s:g} s", partial(situations.speaker_pause, seconds=s)) for s in (0.6, 4)),
+    *(Situation(f"speaker stalled for {s:g} s", partial(situations.speaker_pause, seconds=s)) for s in (0.6, 4)),
     Situation("owner's link drops everything for 0.5 s", situations.short_link_loss, None),
-    Situation("owner freezes for 2 s a second time", situations.second_pause, None),
+    MoveAndReturn(f"first pause of the owner, for {situations.FREEZE_S} s", first_pause, None),
+    *(Situation(f"second pause of the owner, for {s} s", partial(situations.second_pause, seconds=s), None)
+      for s in (situations.FREEZE_S, 4)),
     Move("power loss of a node that has paused", situations.power_loss_after_pause, 6000),
     Situation("standby cut off repeatedly", situations.standby_cut_off),
     *(SlowLink(f"owner's link delayed by {ms} ms", partial(situations.slow_link, delay=ms / 1000), None) for ms in (150, 300)),
