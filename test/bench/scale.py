@@ -75,7 +75,19 @@ def add_steadily(lab: Lab, n: int, prefix: str, total: int) -> dict[str, Cost]:
                        lambda i: make_service(lab, f"{prefix}{i:06d}"), wait)
 
 
+def first_thousand() -> Row:
+    """Has a lab of its own, because the other rows need the first 1,000 Services at a steady rate."""
+    with single_announcer_lab(*RANGES) as lab:
+        wait_speakers_idle(lab)
+        speaker = lab.speakers["node1"]
+        started = speaker.cpu_seconds()
+        make_services_parallel(lab, 1000, "a")
+        wait_announced(lab, 1000)
+        return Row("CPU time to load 1,000 Services and slices, all announced by one speaker", speaker.cpu_seconds() - started, None, " s")
+
+
 def bench() -> Iterator[Row]:
+    yield first_thousand()
     with single_announcer_lab(*RANGES) as lab:
         first = add_steadily(lab, 1000, "a", 1000)
         yield Row("memory of a speaker that announces 1,000 Services", memory(lab), None, " MiB")
