@@ -53,7 +53,7 @@ class Setup:
 
     def offer_kubectl(self, pinned: bool) -> None:
         (version,) = re.findall(r"\[kubectl\]=kubernetes-client=([\d.]+)/", (ROOT / "test/deps").read_text())
-        name = f"{rattler.Platform.current()}/kubernetes-client-{version}-0.tar.bz2"
+        name = f"{rattler.Subdir.current()}/kubernetes-client-{version}-0.tar.bz2"
         (self.channel / name).parent.mkdir()
         with tarfile.open(self.channel / name, "w:bz2") as tar:
             member = tarfile.TarInfo("bin/kubectl")
