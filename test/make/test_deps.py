@@ -144,7 +144,7 @@ def test_go_programs_compile_during_the_downloads(setup: Setup, tmp_path: Path) 
     setup.offer_kubectl(pinned=True)
     (setup.tools / "argodiff").unlink()
     deps = setup.start(HOLD=str(tmp_path / "hold"))
-    wait_until(lambda: (tmp_path / "hold.pid").exists() and (setup.tools / "kubectl").exists(), "both have started", 50)
+    wait_until(lambda: (tmp_path / "hold.pid").exists() and (setup.tools / "kubectl.stamp").exists(), "both have started", 50)
     assert (tmp_path / "hold.pid").stat().st_mtime < (setup.tools / "kubectl.stamp").stat().st_mtime and deps.poll() is None
     (tmp_path / "hold").touch()
     assert deps.wait() == 0 and (setup.tools / "argodiff").read_text() == "compiled\n"
