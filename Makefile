@@ -202,7 +202,7 @@ manifests: deps ## generate manifests/metallb.yaml and the table of values in th
 	$(Q)$(PY) manifests/generate
 docs: all ## generate docs/flags.md from the output of --help
 	$(Q)python3 docs/generate-flags $(BIN)
-site: ## build the manual as a static site in build/site; needs python3 and npm
+site: ## build the manual as a static site in build/site; needs Python 3.15 and Node.js 26
 	$(Q)packaging/site/build $(BUILD)
 picture: deps-all ## draw docs/dashboard.svg from the metrics of a test cluster
 	$(Q)$(MAKE) -s all labtools
