@@ -31,10 +31,14 @@ needs_verdict() {
 }
 
 # A finding fails the command too, so only its output says whether it has run.
-ask_check() { # COMMAND...
+ask_check() { # WHO COMMAND...: adds the error of a command that has not run to $check_errors
         local rows
-        rows=$("$@" 2>/dev/null </dev/null) || true
-        [ -z "$rows" ] || sed -n 's/^\([a-z]*\) *going back */\1 /p' <<<"$rows" >"$work/findings"
+        rows=$("${@:2}" 2>"$log" </dev/null) || true
+        if [ -n "$rows" ]; then
+                sed -n 's/^\([a-z]*\) *going back */\1 /p' <<<"$rows" >"$work/findings"
+        elif [ -s "$log" ]; then
+                check_errors+="${check_errors:+; }$1: $(last_error)"
+        fi
 }
 
 has_answer() { # NEEDS_VERDICT: an older version of `check` gives none
@@ -42,11 +46,12 @@ has_answer() { # NEEDS_VERDICT: an older version of `check` gives none
 }
 
 # The controller's image has the plugin. A controller that does not run cannot say, which is one reason to go back.
-read_findings() { # sets $is_unchecked
+read_findings() { # sets $is_unchecked and $check_errors
         local is_needed=''
+        check_errors=''
         ! needs_verdict || is_needed=yes
-        ask_check kube exec "deployment/$deployment" -c controller -- /controller explain check
-        has_answer "$is_needed" || ask_check kubectl-metallb check --context "$context" --metallb-namespace "$NAMESPACE"
+        ask_check controller kube exec "deployment/$deployment" -c controller -- /controller explain check
+        has_answer "$is_needed" || ask_check plugin kubectl-metallb check --context "$context" --metallb-namespace "$NAMESPACE"
         is_unchecked=$is_needed
         ! has_answer "$is_needed" || is_unchecked=
 }
@@ -64,8 +69,9 @@ check_findings() {
         rejected=$(print_rejected "$modes" | awk '{ printf "%s%s", (NR > 1 ? ". " : ""), $0 }')
         [ -z "$rejected" ] || refuse "$rejected"
         [ -z "$is_unchecked" ] || [ -n "$is_resumed" ] || is_yes "${ACCEPT_LOSS:-}" ||
-                refuse "$UNCHECKED: the controller is down, or too old to say. Install the plugin of this version (make plugin, and" \
-                        "sudo make install), or compare with docs/migrate.md, Before you go back, and add ACCEPT_LOSS=1"
+                refuse "$UNCHECKED: the controller is down, or too old to say${check_errors:+ ($check_errors)}. Install the plugin of this" \
+                        "version (make plugin, and sudo make install), or compare with docs/migrate.md, Before you go back, and add" \
+                        "ACCEPT_LOSS=1"
 }
 
 describe_findings() {

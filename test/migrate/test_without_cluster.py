@@ -139,6 +139,21 @@ def test_the_error_quotes_why_metallb_rejects_the_configuration(tmp_path: Path) 
     assert not r.stderr
 
 
+# ---- a check that gives no answer ----
+
+@pytest.mark.parametrize("controller,plugin,causes", [
+    ("echo 'error: container not found' >&2; echo 'Try again.' >&2", "echo 'cannot read the kubeconfig' >&2",
+     " (controller: error: container not found Try again.; plugin: cannot read the kubeconfig)"),
+    ("echo 'ok nodes'; echo 'command terminated with exit code 1' >&2", "echo 'no such flag' >&2", " (plugin: no such flag)"),
+    ("true", "true", "")], ids=["both fail", "older controller", "no error output"])
+def test_the_refusal_quotes_why_the_check_gave_no_answer(tmp_path: Path, controller: str, plugin: str, causes: str) -> None:
+    (tmp_path / "kubectl-metallb").write_text(f"#!/bin/sh\n{plugin}; exit 1")
+    (tmp_path / "kubectl-metallb").chmod(0o755)
+    script = LIBRARIES + "deployment=controller metallb_mode=native is_before_0_16_2='' is_resumed=''; check_findings"
+    r = run(tmp_path, "bash", "-c", script, answers=f'*asPathPrepend*) echo 3 ;; *" exec "*) {controller}; exit 1 ;;')
+    assert f"too old to say{causes}. Install the plugin" in only_error(r)
+
+
 # ---- traps ----
 
 @pytest.mark.parametrize("event,status", [(CTRL_C, 130), ("exit 1", 1)])
