@@ -12,7 +12,7 @@ from test.lab.routers import Router, new_router
 from test.migrate import stand_in
 from test.migrate.argo import ArgoCD
 from test.migrate.site import Site
-from test.release.conftest import cluster, kuberc, registries, shared_cluster  # noqa: F401 - fixtures
+from test.release.conftest import cluster, kuberc, layers, native_images, registries, shared_cluster  # noqa: F401 - fixtures
 from test.release.test_bare_deploy import builder, user  # noqa: F401 - fixtures
 from test.release.workstation import Workstation
 
@@ -22,12 +22,12 @@ def router(shared_cluster: Cluster) -> Router:  # noqa: F811
     return new_router(shared_cluster, "frr")
 
 
-@pytest.fixture(scope="module")
-def old_images(builder: Workstation) -> list[Path]:  # noqa: F811
-    directory, built = builder.checkout / "build/stand-in", builder.checkout / "build/images"
+@pytest.fixture(scope="session")
+def old_images(native_images: Path, shared_cluster: Cluster) -> list[Path]:  # noqa: F811
+    directory = shared_cluster.dir / "stand-in-images"
     directory.mkdir()
-    return [stand_in.write_frr_image(directory), stand_in.write_speaker_image(directory, built),
-            stand_in.write_controller_image(directory, built)]
+    return [stand_in.write_frr_image(directory), stand_in.write_speaker_image(directory, native_images),
+            stand_in.write_controller_image(directory, native_images)]
 
 
 @pytest.fixture

@@ -163,7 +163,7 @@ def test_ctrl_c_at_every_step(site: Site) -> None:
 
 def test_a_migration_in_the_first_format_is_undone_or_continued(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
     """The scripts are those that first wrote the ConfigMaps, but they build the current sources."""
-    released = Workstation(site.cluster, clone(site.cluster.dir / "released"))
+    released = Workstation(site.cluster, clone(site.cluster.dir / "released"), site.user.cache)
     released.programs["awk"] = "mawk"
     history.extract(history.FIRST_MIGRATION, released.checkout, "packaging/migrate", "packaging/migration", "packaging/*-lib", "manifests")
     site.start("manifests", "native")

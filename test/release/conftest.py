@@ -2,6 +2,7 @@
 """The tests share one clone, one run of `make dist` and one cluster. Each test starts with nodes that have no metallb-c image."""
 
 import json
+import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -11,9 +12,25 @@ from test.cluster.cluster import Cluster
 from test.cluster.conftest import pytest_runtest_makereport  # noqa: F401 - adds the cluster's state to a failure report
 from test.cluster.node import Runtime
 from test.lab.lab import tool
+from test.release.layers import LayerCache, layer_cache
 from test.release.workstation import Workstation, clone, make_dist, start_registries
 
 K3S_SOCKET = "/run/k3s/containerd/containerd.sock"
+
+
+@pytest.fixture(scope="session")
+def layers() -> Iterator[LayerCache]:
+    with layer_cache() as cache:
+        yield cache
+
+
+@pytest.fixture(scope="session")
+def native_images(tmp_path_factory: pytest.TempPathFactory, layers: LayerCache) -> Path:
+    """Returns the directory with the files of `make images`. Their layers are in the cache afterwards."""
+    checkout = clone(tmp_path_factory.mktemp("images"))
+    subprocess.run(["make", "-s", "images", "CONTAINER_TOOL=buildah"], cwd=checkout, check=True)
+    layers.update()
+    return checkout / "build/images"
 
 
 @pytest.fixture(scope="session")
@@ -34,9 +51,10 @@ def registries(shared_cluster: Cluster) -> None:
 
 
 @pytest.fixture(scope="session")
-def user(dist: Path, shared_cluster: Cluster, registries: None) -> Workstation:
-    """Depends on `dist` for the layer cache."""
-    return Workstation(shared_cluster, clone(shared_cluster.dir / "clone"))
+def user(dist: Path, shared_cluster: Cluster, registries: None, layers: LayerCache) -> Workstation:
+    """Depends on `dist` for the layers of all platforms."""
+    layers.update()
+    return Workstation(shared_cluster, clone(shared_cluster.dir / "clone"), layers.directory)
 
 
 @pytest.fixture

@@ -20,6 +20,7 @@ from test.cluster.test_release_upgrade import FAILBACK_S, create_services, rollo
 from test.lab import linux
 from test.lab.lab import NAMESPACE, tool
 from test.lab.process import NotYet
+from test.release.layers import LayerCache
 from test.release.workstation import TRUSTED, VERSION, Workstation, clone, only_error, running_images
 
 TOOLS = ("kubectl", "helm", "buildah")
@@ -43,12 +44,11 @@ def provision(cluster: Cluster, machine: Machine) -> None:
 
 
 @pytest.fixture(scope="module")
-def builder(shared_cluster: Cluster, request: pytest.FixtureRequest) -> Workstation:
+def builder(native_images: Path, shared_cluster: Cluster, layers: LayerCache, request: pytest.FixtureRequest) -> Workstation:
     """Each file of tests gets its own clone, because the cluster and its directory last for the whole run."""
     checkout = clone(shared_cluster.dir / request.path.stem)
-    subprocess.run(["make", "-s", "images", "CONTAINER_TOOL=buildah"], cwd=checkout, check=True)  # fills the layer cache
     write_loader_image(shared_cluster.dir / "loader.tar")
-    return Workstation(shared_cluster, checkout)
+    return Workstation(shared_cluster, checkout, layers.directory)
 
 
 @pytest.fixture

@@ -17,6 +17,7 @@ from test.cluster.traffic import traffic
 from test.lab.doc_commands import DOCS, PLACEHOLDERS, commands, text_to_follow, unchained
 from test.lab.lab import NAMESPACE
 from test.lab.sandbox import ROOT
+from test.release.layers import LayerCache
 from test.release.test_bare_deploy import REPOSITORY, TOOLS, builder, deploy, pod_uids, running_tag, user  # noqa: F401 - fixtures
 from test.release.workstation import TRUSTED, VERSION, Workstation, only_error, running_images
 
@@ -147,10 +148,11 @@ def test_deploy_does_not_replace_images_from_a_registry_unasked(release: Path, u
     assert all(image.startswith(REPOSITORY) for image in running_images(cluster)), cluster.kubectl("get", "pods", "-n", NAMESPACE)
 
 
-def test_upgrade_after_the_quick_start_of_a_release(release: Path, user: Workstation, cluster: Cluster) -> None:  # noqa: F811
-    """The fixture has filled the layer cache for the release's own `make deploy`."""
+def test_upgrade_after_the_quick_start_of_a_release(release: Path, user: Workstation, cluster: Cluster,  # noqa: F811
+                                                    layers: LayerCache) -> None:
+    layers.update()  # the release's own `make deploy` needs the layers that its fixture has built
     version = (release / "VERSION").read_text().strip()
-    earlier = Workstation(cluster, shutil.copytree(release, cluster.dir / f"earlier-{version}", symlinks=True))
+    earlier = Workstation(cluster, shutil.copytree(release, cluster.dir / f"earlier-{version}", symlinks=True), user.cache)
     earlier.programs["awk"] = "mawk"
     deploy(earlier)
     elected, old_tag = create_services(cluster), running_tag(cluster)

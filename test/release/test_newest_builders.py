@@ -12,7 +12,8 @@ import pytest
 from test.cluster.cluster import Cluster
 from test.cluster.test_install import assert_dual_stack_service_works, assert_ready_with_least_privilege
 from test.release.builders import NEWEST, Builder
-from test.release.workstation import CACHE, PLAIN, TRUSTED, Workstation, clone, running_images
+from test.release.layers import CACHE
+from test.release.workstation import PLAIN, TRUSTED, Workstation, clone, running_images
 
 # New versions may migrate an image store, so they do not share the one of the packaged tools.
 NEWEST_CACHE = CACHE / "metallb-c-lab/newest-builders"
@@ -46,7 +47,7 @@ def test_deploy_ends_in_a_reachable_service(cluster: Cluster, builder: Builder) 
     home = cluster.dir / str(builder)
     env = builder.configure(home, NEWEST_CACHE)
     (home / "insecure-registries").write_text(PLAIN)
-    user = Workstation(cluster, clone(home / "clone"))
+    user = Workstation(cluster, clone(home / "clone"), NEWEST_CACHE)
     fill_layer_cache(builder, home, user.checkout, env)
 
     path = f"{user.path_with('kubectl', 'helm')}:{home}/bin"

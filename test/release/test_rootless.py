@@ -9,7 +9,8 @@ from test.cluster.test_install import assert_dual_stack_service_works, assert_re
 from test.lab.lab import tool
 from test.lab.sandbox import ROOT
 from test.release.test_bare_deploy import provision, write_loader_image
-from test.release.workstation import CACHE, german_locale
+from test.release.layers import CACHE
+from test.release.workstation import german_locale
 
 BASE = "docker.io/library/debian:trixie-slim"
 # The PID namespace ends the process that podman leaves running. The build steps run without an OCI runtime, because that

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A user's machine inside the test network: a fresh clone, a PATH with few tools, and real registries on the control plane's host.
 
-The test network has no route to a package mirror, so image builds in it depend on the layer cache that `make dist` has filled before."""
+The test network has no route to a package mirror, so image builds in it depend on a layer cache that a fixture has filled before."""
 
 import json
 import os
@@ -19,7 +19,6 @@ from test.lab.sandbox import ROOT
 from test.release.builders import containers_settings
 
 VERSION = (ROOT / "VERSION").read_text().strip()
-CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
 # A registry with TLS that the nodes trust, one with plain HTTP, one that requires a login, and a closed port.
 TRUSTED, PLAIN, PRIVATE, CLOSED = (f"{network.CONTROL_PLANE.ip}:{port}" for port in range(5000, 5004))
 # The programs that `make deploy` and `make images` may assume. Linux and macOS both have them.
@@ -62,12 +61,13 @@ def start_registries(cluster: Cluster) -> None:
 
 
 class Workstation:
-    def __init__(self, cluster: Cluster, checkout: Path) -> None:
-        self.cluster, self.checkout = cluster, checkout
+    def __init__(self, cluster: Cluster, checkout: Path, cache: Path) -> None:
+        self.cluster, self.checkout, self.cache = cluster, checkout, cache
         self.home = cluster.dir / "home"
-        self.env = {"KUBECONFIG": str(cluster.kubeconfig), "SSL_CERT_FILE": str(cluster.ca), "XDG_CACHE_HOME": str(CACHE),
+        settings = Path(tempfile.mkdtemp(dir=self.home))  # all workstations of a cluster have one home, but not one cache
+        self.env = {"KUBECONFIG": str(cluster.kubeconfig), "SSL_CERT_FILE": str(cluster.ca), "XDG_CACHE_HOME": str(cache),
                     "HELM_CACHE_HOME": str(self.home / "helm"), "COSIGN_PASSWORD": "test", "REPRODUCIBLE": "1",
-                    **containers_settings(self.home, CACHE), **german_locale(self.home)}
+                    **containers_settings(settings, cache), **german_locale(self.home)}
         self.programs = {"awk": "gawk", "helm": HELM}  # what these commands are in path_with()
 
     def run(self, *argv: str, check: bool = True, input: str | None = None, **env: str) -> subprocess.CompletedProcess[str]:
@@ -80,7 +80,7 @@ class Workstation:
         directory = Path(tempfile.mkdtemp(dir=self.home))
         for name in (*BASIC_TOOLS, *names):
             (directory / name).symlink_to(tool(self.programs.get(name, name)))
-        (directory / "flock").symlink_to(tool("flock"))  # optional, but other runs on this machine share the image store
+        (directory / "flock").symlink_to(tool("flock"))  # optional, but Linux has it
         return f"PATH={directory}"
 
     def make(self, *args: str, tools: tuple[str, ...] | None = None, check: bool = True) -> subprocess.CompletedProcess[str]:
