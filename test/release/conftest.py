@@ -13,6 +13,7 @@ from test.cluster.conftest import pytest_runtest_makereport  # noqa: F401 - adds
 from test.cluster.node import Runtime
 from test.lab.lab import tool
 from test.release.layers import LayerCache, layer_cache
+from test.release.precompiled import export_programs
 from test.release.workstation import Workstation, clone, make_dist, start_registries
 
 K3S_SOCKET = "/run/k3s/containerd/containerd.sock"
@@ -31,6 +32,11 @@ def native_images(tmp_path_factory: pytest.TempPathFactory, layers: LayerCache) 
     subprocess.run(["make", "-s", "images", "CONTAINER_TOOL=buildah"], cwd=checkout, check=True)
     layers.update()
     return checkout / "build/images"
+
+
+@pytest.fixture(scope="session")
+def programs(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return export_programs(tmp_path_factory.mktemp("programs"))
 
 
 @pytest.fixture(scope="session")

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs `make deploy` from a fresh clone with the newest buildah, podman and Docker, until a client reaches a Service."""
+"""Runs `make deploy` from a fresh clone with the newest buildah, podman and Docker, until a client reaches a Service. The programs
+are precompiled."""
 
 import os
 import shutil
@@ -13,7 +14,8 @@ from test.cluster.cluster import Cluster
 from test.cluster.test_install import assert_dual_stack_service_works, assert_ready_with_least_privilege
 from test.release.builders import NEWEST, Builder
 from test.release.layers import CACHE
-from test.release.workstation import PLAIN, TRUSTED, Workstation, clone, running_images
+from test.release.precompiled import clone_with
+from test.release.workstation import PLAIN, TRUSTED, Workstation, running_images
 
 # New versions may migrate an image store, so they do not share the one of the packaged tools.
 NEWEST_CACHE = CACHE / "metallb-c-lab/newest-builders"
@@ -41,13 +43,13 @@ def plain_registry(cluster: Cluster, registries: None) -> Iterator[None]:
 
 @pytest.mark.usefixtures("plain_registry")
 @pytest.mark.parametrize("builder", NEWEST, ids=str)
-def test_deploy_ends_in_a_reachable_service(cluster: Cluster, builder: Builder) -> None:
+def test_deploy_ends_in_a_reachable_service(programs: Path, cluster: Cluster, builder: Builder) -> None:
     """Docker pushes to a registry with plain HTTP, as users of kind, k3d and MicroK8s do."""
     registry = f"{PLAIN if builder.name == 'docker' else TRUSTED}/{builder}"
     home = cluster.dir / str(builder)
     env = builder.configure(home, NEWEST_CACHE)
     (home / "insecure-registries").write_text(PLAIN)
-    user = Workstation(cluster, clone(home / "clone"), NEWEST_CACHE)
+    user = Workstation(cluster, clone_with(programs, home / "clone"), NEWEST_CACHE)
     fill_layer_cache(builder, home, user.checkout, env)
 
     path = f"{user.path_with('kubectl', 'helm')}:{home}/bin"

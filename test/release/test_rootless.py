@@ -1,13 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the quick start's `make deploy` as an ordinary user, with rootless podman, Helm 4, the awk of macOS and a German locale."""
+"""Runs the quick start's `make deploy` as an ordinary user, with rootless podman, Helm 4, the awk of macOS and a German locale. The
+programs are precompiled."""
 
 import shutil
 import subprocess
+from pathlib import Path
 
 from test.cluster.cluster import Cluster
 from test.cluster.test_install import assert_dual_stack_service_works, assert_ready_with_least_privilege
 from test.lab.lab import tool
 from test.lab.sandbox import ROOT
+from test.release.precompiled import clone_with
 from test.release.test_bare_deploy import provision, write_loader_image
 from test.release.layers import CACHE
 from test.release.workstation import german_locale
@@ -15,11 +18,12 @@ from test.release.workstation import german_locale
 BASE = "docker.io/library/debian:trixie-slim"
 # The PID namespace ends the process that podman leaves running. The build steps run without an OCI runtime, because that
 # may refuse this machine's cgroups.
-AS_USER = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc", str(ROOT / "test/as-user"),
-           "env", "BUILDAH_ISOLATION=chroot", "STORAGE_DRIVER=overlay"]
+PID_NAMESPACE = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc"]
+PODMAN_SETTINGS = ["env", "BUILDAH_ISOLATION=chroot", "STORAGE_DRIVER=overlay"]
 
 
-def test_deploy_with_rootless_podman(cluster: Cluster) -> None:
+def test_deploy_with_rootless_podman(programs: Path, cluster: Cluster, tmp_path: Path) -> None:
+    as_user = [*PID_NAMESPACE, str(clone_with(programs, tmp_path) / "test/as-user"), *PODMAN_SETTINGS]
     files = cluster.dir / "rootless"  # the user cannot read root's cache
     files.mkdir()
     for name, program in {"kubectl": "kubectl", "helm": "helm4", "awk": "original-awk"}.items():
@@ -29,9 +33,9 @@ def test_deploy_with_rootless_podman(cluster: Cluster) -> None:
     subprocess.run([ROOT / "packaging/images", "--base"], check=True)
     if (tar := CACHE / "metallb-c-lab/trixie-slim.tar").exists():
         with tar.open("rb") as content:
-            subprocess.run([*AS_USER, "sh", "-c", f"podman image exists {BASE} || podman import - {BASE}"], stdin=content, check=True)
+            subprocess.run([*as_user, "sh", "-c", f"podman image exists {BASE} || podman import - {BASE}"], stdin=content, check=True)
     env = {"PATH": f"{files}:/usr/bin:/bin", "KUBECONFIG": files / "kubeconfig", "CONTAINER_TOOL": "podman", **german_locale(files)}
-    make = [*AS_USER, *(f"{name}={value}" for name, value in env.items()), "make"]
+    make = [*as_user, *(f"{name}={value}" for name, value in env.items()), "make"]
     subprocess.run([*make, "images"], check=True)  # fills the layer cache, because the test network has no package mirror
 
     write_loader_image(cluster.dir / "loader.tar")
