@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests the images that `make images-multiarch` writes to build/images. Each image is small, has a binary for its platform, licences and
-a valid SBOM, and builds reproducibly."""
+a valid SBOM. test/release/test_dist.py shows that a cross-compiled image is reproducible."""
 
 import hashlib
 import json
@@ -68,9 +68,3 @@ def test_multi_platform_index(name: str, tmp_path: Path) -> None:
                         f"oci-archive:{IMAGES / name}.oci.tar"], check=True, capture_output=True)
     found = json.loads(subprocess.run([*store, "images", "-a", "--json"], check=True, capture_output=True, text=True).stdout)
     assert len({i["id"] for i in found}) == len(PLATFORMS), found
-
-
-def test_build_is_reproducible(tmp_path: Path) -> None:
-    sbom.rebuild(tmp_path, IMAGES / "controller-armv7.tar", "--platforms", PLATFORMS="armv7")
-    for name in LINKED:
-        sbom.check_same(IMAGES / f"{name}-armv7.tar", tmp_path / f"{name}-armv7.tar")

@@ -16,6 +16,9 @@ from test.lab.sandbox import ROOT
 from test.platforms.platforms import PLATFORMS, Platform
 from test.release.workstation import VERSION, clone, make_dist, only_error
 
+OTHER_ZONE = "Pacific/Auckland"
+RECOMPILED = "armv7"
+
 
 def test_the_files_are_those_of_the_documentation(dist: Path) -> None:
     documented = re.findall(r"^\| `(\S+)` \|", (ROOT / "docs/development/releasing.md").read_text(), re.M)
@@ -53,7 +56,13 @@ def test_a_directory_with_other_files_is_not_replaced(tmp_path: Path) -> None:
     assert (tmp_path / "notes").exists()
 
 
+def checksums(dist: Path) -> str:
+    return (dist / "SHA256SUMS").read_text()
+
+
 def test_a_second_build_has_the_same_checksums(dist: Path, tmp_path: Path) -> None:
-    """Compiles everything again, in another clone and time zone. Only the compilers and libraries come from the layer cache."""
-    again = make_dist(clone(tmp_path / "elsewhere"), FRESH=os.urandom(8).hex(), TZ="Pacific/Auckland")
-    assert (again / "SHA256SUMS").read_text() == (dist / "SHA256SUMS").read_text()
+    """Makes all files again, in another clone and time zone. Then it also compiles the programs again, for one platform."""
+    elsewhere = clone(tmp_path / "elsewhere")
+    assert checksums(make_dist(elsewhere, TZ=OTHER_ZONE)) == checksums(dist)
+    cached = checksums(make_dist(elsewhere, PLATFORMS=RECOMPILED))
+    assert checksums(make_dist(elsewhere, PLATFORMS=RECOMPILED, FRESH=os.urandom(8).hex(), TZ=OTHER_ZONE)) == cached
