@@ -25,11 +25,11 @@ PRIVILEGED = {f"pod-security.kubernetes.io/{m}": "privileged" for m in ("enforce
 CORE = "/api/v1/namespaces"
 
 
-def images() -> list[Path]:
-    """Returns the controller and speaker image archives. Builds them unless $IMAGES names a directory that holds them."""
-    directory = Path(os.environ.get("IMAGES") or ROOT / "build/images")
+def images(build: Path) -> list[Path]:
+    """Returns the controller and speaker image archives. Builds them in `build` unless $IMAGES names a directory that holds them."""
+    directory = Path(os.environ.get("IMAGES") or build / "images")
     if "IMAGES" not in os.environ:
-        subprocess.run(["make", "-s", "images"], cwd=ROOT, check=True, stdout=subprocess.DEVNULL)
+        subprocess.run(["make", "-s", "images", f"BUILD={build}"], cwd=ROOT, check=True, stdout=subprocess.DEVNULL)
     return [directory / "controller.tar", directory / "speaker.tar"]
 
 
@@ -66,13 +66,14 @@ class Cluster(Lab):
         root.require("A kubelet")
         self.grace_s, self.runtimes = grace_s, runtimes or {}
         self.machines: dict[str, Machine] = {}
-        self.tars, self.chart = images() if load_images else [], pack()
+        self.load_images, self.chart = load_images, pack()
         self.audit_start = 0  # audit log position at the start of the current test
         super().__init__(manifests=None)
 
     # ---- setting up ----
 
     def _start(self) -> None:
+        self.tars = images(self.dir) if self.load_images else []
         started = time.monotonic()
         super()._start()
         for n in self.nodes:
