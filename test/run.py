@@ -19,8 +19,9 @@ import time
 from collections.abc import Iterable, Iterator
 from functools import partial
 
-from test import record, stages
+from test import image_builds, record, stages
 from test.background import Part, run_beside, run_side_by_side
+from test.image_builds import ALL_PLATFORMS, NATIVE, PREVIOUS_RELEASE
 from test.lab.sandbox import ROOT
 from test.record import Record, Step, say
 from test.results import EARLIER, FAIL, LATE, PASS, SKIP, Result
@@ -95,7 +96,7 @@ LONG: dict[str, Part] = {
                                            "test/make/test_deps.py", variants=("release",)),
     "user": lambda: stages.files_stage("test/make/test_ordinary_user.py", variants=()),
     "compilers": lambda: stages.files_stage("test/make/test_compilers.py", variants=()),
-    "images": stages.images_test_stage,
+    "images": stages.images_stage,
     "cluster": stages.cluster_stage,
     "release-pipeline": lambda: after_setup("--containerd", stages.release_pipeline_stage),
     "make-migrate": lambda: after_setup("--containerd", stages.migrate_stage),
@@ -116,11 +117,14 @@ BESIDE_LAB: dict[str, Part] = {
     "build of threads": lambda: stages.build_units("tsan", only=stages.THREADS),
 }
 # What the long parts need; test/schedule.py says which may then run together. A part that is named in none of these mostly waits.
-# These parts share build/images and the container store, so they run one after the other.
-WITH_IMAGES = ("images", "cluster", "soak", "make-migrate", "release-pipeline", "platforms")
-TIMING_SENSITIVE = ("cluster", "soak", "failover", "bgp", "controller", "speaker", "kernel", "migration", "docs", "interop", "release",
+TIMING_SENSITIVE = ("failover", "cluster", "bgp", "controller", "kernel", "docs", "speaker", "migration", "soak", "interop", "release",
                     "clang-asan")
-CPU_BOUND = ("images", "release-pipeline", "platforms", "compilers", "tsan", "clang", "sim", "mutation", "model", "release", "clang-asan")
+CPU_BOUND = ("images", "platforms", "compilers", "tsan", "clang", "sim", "mutation", "model", "release", "clang-asan")
+SPLIT = ("make-migrate", "release-pipeline")  # each has stages.CLUSTERS processes
+# These start right after the timed parts, so that no long part runs alone at the end.
+LONGEST = ("platforms", "make-migrate", "release-pipeline", "compilers", "upgrade", "helm4", "chart")
+IMAGES_OF = {"images": {NATIVE}, "soak": {NATIVE}, "make-migrate": {NATIVE}, "cluster": {NATIVE, PREVIOUS_RELEASE},
+             "platforms": {ALL_PLATFORMS}, "release-pipeline": {ALL_PLATFORMS, PREVIOUS_RELEASE}}
 
 
 class Totals:
@@ -196,16 +200,18 @@ def resumable(name: str) -> Part:
 
 
 def long_needs(names: list[str]) -> dict[str, Needs]:
-    """Returns the parts in the order in which they should start. Those with the images take longest, so they start early, and the timed
-    ones start before the long compilations would keep them waiting."""
-    computing = [name for name in CPU_BOUND if name != "images"]
-    order = dict.fromkeys(name for name in (*WITH_IMAGES, *TIMING_SENSITIVE) if name not in computing)
-    order |= dict.fromkeys((*WITH_IMAGES, *(name for name in LONG if name not in computing), *computing))
-    return {name: Needs(name in TIMING_SENSITIVE, name in CPU_BOUND, name in WITH_IMAGES) for name in order if name in names}
+    """Returns the parts in the order in which they should start. The timed ones come first, because they make the best use of the
+    machine in pairs."""
+    timed = [name for name in TIMING_SENSITIVE if name not in CPU_BOUND]
+    waiting = [name for name in LONG if name not in CPU_BOUND]
+    return {name: Needs(name in TIMING_SENSITIVE, name in CPU_BOUND, stages.CLUSTERS if name in SPLIT else 1)
+            for name in (*timed, *LONGEST, *waiting, *CPU_BOUND) if name in names}
 
 
 def run_long(total: Totals, names: list[str]) -> None:
     count_part(total, "build", stages.built("the labs", "release", "asan", "tsan"))  # so that no part replaces a program that is in use
+    for images in sorted({images for name in names for images in IMAGES_OF.get(name, ())}):
+        count_part(total, f"build of the images, {images}", image_builds.build(images))  # so that no part compiles beside a timed one
     for name, results, took in run_side_by_side({name: resumable(name) for name in names}, long_needs(names)):
         count_part(total, name, results, took)
 

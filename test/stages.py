@@ -16,17 +16,26 @@ from functools import partial
 from pathlib import Path
 
 from test import lint, progress, record
+from test.background import Part, run_side_by_side
+from test.image_builds import NO_CONTAINER_TOOL
 from test.lab import root
 from test.platforms import platforms
 from test.record import Step, say
 from test.results import FAIL, LATE, PASS, SKIP, Env, Result
+from test.schedule import Needs, split
 
 ROOT = lint.ROOT
 MAKE_LOCK = threading.Lock()  # concurrent parts share build/
 # These need a cluster of their own, because reflectors back off for up to a minute after them.
 ALONE = ["test/cluster/test_soak.py"]
 PROGRESS_POLL_S = 1
-NO_CONTAINER_TOOL = "no container tool found"  # in the error of packaging/images
+CLUSTERS = 2  # of a part whose files are split
+# Rough times, which only balance the clusters of a part. Any other file counts as one minute.
+MINUTES = {f"test/{folder}/test_{name}.py": minutes for folder, files in {
+    "migrate": {"migrate": 42, "dead_ends": 18, "argo": 18, "failed_requests": 9, "going_back": 5, "argo_removal": 4, "bitnami": 4,
+                "flux": 4, "install_examples": 4},
+    "release": {"bare_deploy": 16, "guides": 14, "deploy": 8, "tools": 8, "dist": 7, "newest_builders": 7, "publish": 6, "rootless": 3},
+}.items() for name, minutes in files.items()}
 RUN_UNITS = ROOT / "test/unit/run"
 UNIT_TIMEOUT_S = 1800  # only catches a hang: the longest program takes 120 s under TSan
 LATE_MESSAGE = re.compile(r"\bLate: not within ")  # the message of a timed-out wait in test/lab/process.py
@@ -337,18 +346,25 @@ class FileWatcher:
             yield Result(" ".join(files), FAIL, f"pytest ended before {left_out} of the tests had run")
 
 
-def run_files(*files: str, limit_s: int = 1800, env: Env = ()) -> Iterator[Result]:
-    """Runs the test files that have not yet passed on this tree, in one pytest process."""
-    earlier = {name: record.current.skip(Step(name, env)) for name in files}
-    yield from (result for results in earlier.values() for result in results)
-    remaining = [name for name in files if not earlier[name]]
-    if not remaining:
-        return
+def run_in_one_process(files: list[str], limit_s: int, env: Env) -> Iterator[Result]:
     with tempfile.TemporaryDirectory() as d:
         watcher = FileWatcher(Path(d) / "progress.json", env)
-        rows = pytest_results(["-ptest.progress", f"--progress-file={watcher.path}", *remaining], limit_s, env, True, watcher.poll)
+        rows = pytest_results(["-ptest.progress", f"--progress-file={watcher.path}", *files], limit_s, env, True, watcher.poll)
         yield from rows
         yield from watcher.finish(rows)
+
+
+def run_files(*files: str, limit_s: int = 1800, env: Env = (), processes: int = 1) -> Iterator[Result]:
+    """Runs the test files that have not yet passed on this tree, in at most this number of pytest processes."""
+    earlier = {name: record.current.skip(Step(name, env)) for name in files}
+    yield from (result for results in earlier.values() for result in results)
+    groups = split({name: MINUTES.get(name, 1) for name in files if not earlier[name]}, processes)
+    runs: dict[str, Part] = {" ".join(group): partial(run_in_one_process, group, limit_s, env) for group in groups}
+    if len(runs) == 1:
+        yield from runs.popitem()[1]()  # in this thread, so that Ctrl-C ends pytest
+        return
+    for _, results, _ in run_side_by_side(runs, dict.fromkeys(runs, Needs())):
+        yield from results
 
 
 def files_in(folder: str) -> list[str]:
@@ -400,37 +416,32 @@ def kernel_stage(*files: str) -> Iterator[Result]:
 
 
 def images_stage() -> Iterator[Result]:
+    """Only this part uses the native images in build/images. Each cluster takes its own from the layer cache."""
     r = subprocess.run(["make", "-s", "images"], cwd=ROOT, capture_output=True, text=True, errors="replace")
     unavailable = r.returncode != 0 and NO_CONTAINER_TOOL in r.stderr
     yield Result("make images", SKIP if unavailable else FAIL if r.returncode else PASS, r.stderr[-3000:] if r.returncode else "")
-
-
-def images_test_stage() -> Iterator[Result]:
-    yield from images_stage()
     yield from files_stage("test/chart/test_images.py")
 
 
 def cluster_stage() -> Iterator[Result]:
     """Runs the tests that share one cluster with real kubelets and the container images."""
-    yield from images_stage()
     yield from built("the cluster", "release")
     yield from run_files(*(name for name in files_in("test/cluster") if name not in ALONE))
 
 
 def release_pipeline_stage() -> Iterator[Result]:
-    """Runs `make deploy`, `make dist` and `make publish` against a real registry and a cluster with real kubelets."""
+    """Runs `make deploy`, `make dist` and `make publish` against a real registry and clusters with real kubelets."""
     yield from built("the release pipeline", "release")
-    yield from run_files(*files_in("test/release"), limit_s=3600)
+    yield from run_files(*files_in("test/release"), limit_s=3600, processes=CLUSTERS)
 
 
 def migrate_stage() -> Iterator[Result]:
-    """Runs `make migrate` and `make migrate-back` on a cluster with real kubelets."""
+    """Runs `make migrate` and `make migrate-back` on clusters with real kubelets."""
     yield from built("the migration", "release")
-    yield from run_files(*files_in("test/migrate"), limit_s=9000)
+    yield from run_files(*files_in("test/migrate"), limit_s=9000, processes=CLUSTERS)
 
 
 def soak_stage() -> Iterator[Result]:
-    yield from images_stage()
     yield from built("the soak", "release")
     for path in ALONE:
         yield from run_files(path, limit_s=7200)

@@ -15,16 +15,16 @@ from pathlib import Path
 
 import pytest
 
-from test import lint
+from test import image_builds, lint, run, stages
 from test.background import NICE, Part, run_beside, run_side_by_side
 from test.record import Record, Step
 from test.results import FAIL, PASS, Result
-from test.run import CPU_BOUND, LONG, TIMING_SENSITIVE, WITH_IMAGES, long_needs
-from test.schedule import Needs, next_part
+from test.run import CPU_BOUND, IMAGES_OF, LONG, LONGEST, SPLIT, TIMING_SENSITIVE, long_needs
+from test.schedule import Needs, next_part, split
 from test.stages import ROOT, lint_stage, run_pytest
 from test.tree import Tree, git
 
-WAITS, TIMED, COMPUTES, IMAGES = Needs(), Needs(is_timed=True), Needs(computes=True), Needs(uses_images=True)
+WAITS, TIMED, COMPUTES, TWO_CLUSTERS = Needs(), Needs(is_timed=True), Needs(computes=True), Needs(processes=2)
 
 
 def priority() -> Iterator[Result]:
@@ -80,8 +80,11 @@ def test_an_interrupted_test_does_not_pass(tmp_path: Path) -> None:
     ([WAITS, WAITS], [TIMED, WAITS], None),
     ([COMPUTES], [TIMED], None),
     ([TIMED], [COMPUTES, WAITS], "1"),
-    ([IMAGES], [IMAGES, WAITS], "1"),
-    ([IMAGES], [Needs(is_timed=True, uses_images=True), WAITS], "1"),
+    ([TWO_CLUSTERS], [TWO_CLUSTERS], "0"),
+    ([TWO_CLUSTERS, WAITS], [TWO_CLUSTERS, WAITS], "1"),
+    ([TWO_CLUSTERS, COMPUTES], [WAITS], None),
+    ([TWO_CLUSTERS], [TIMED], None),
+    ([TIMED], [TWO_CLUSTERS, WAITS], "1"),
     ([], [Needs(is_timed=True, computes=True)], "0"),
 ])
 def test_which_part_starts_next(running: list[Needs], waiting: list[Needs], expected: str | None) -> None:
@@ -90,8 +93,42 @@ def test_which_part_starts_next(running: list[Needs], waiting: list[Needs], expe
 
 def test_every_long_part_is_scheduled() -> None:
     assert sorted(long_needs(list(LONG))) == sorted(LONG)
-    assert {*WITH_IMAGES, *TIMING_SENSITIVE, *CPU_BOUND} <= set(LONG)
-    assert list(long_needs(["plugin", "controller"]).items()) == [("controller", TIMED), ("plugin", WAITS)]
+    assert {*IMAGES_OF, *LONGEST, *SPLIT, *TIMING_SENSITIVE, *CPU_BOUND} <= set(LONG)
+    assert list(long_needs(["plugin", "make-migrate", "platforms", "controller"]).items()) == [
+        ("controller", TIMED), ("platforms", COMPUTES), ("make-migrate", TWO_CLUSTERS), ("plugin", WAITS)]
+
+
+@pytest.mark.parametrize("minutes,expected", [
+    ({"a": 1, "b": 9, "c": 4, "d": 5}, [["a", "b"], ["c", "d"]]),
+    ({"a": 1, "b": 1, "c": 9}, [["c"], ["a", "b"]]),
+    ({"a": 5}, [["a"]]),
+    ({}, []),
+])
+def test_files_are_split_evenly_and_keep_their_order(minutes: dict[str, int], expected: list[list[str]]) -> None:
+    assert split(minutes, 2) == expected
+
+
+def test_the_minutes_name_existing_files() -> None:
+    assert set(stages.MINUTES) <= {*stages.files_in("test/migrate"), *stages.files_in("test/release")}
+
+
+@pytest.mark.parametrize("parts,expected", [
+    (["plugin", "chart"], []),
+    (["soak", "make-migrate", "images"], ["native"]),
+    (["platforms", "cluster", "release-pipeline"], ["all platforms", "native", "previous release"]),
+])
+def test_each_set_of_images_is_built_once_before_the_parts(monkeypatch: pytest.MonkeyPatch, parts: list[str], expected: list[str]) -> None:
+    events: list[str] = []
+
+    def note(name: str) -> Iterator[Result]:
+        events.append(name)
+        yield Result(name, PASS)
+
+    monkeypatch.setattr(stages, "built", lambda *_: iter(()))
+    monkeypatch.setattr(image_builds, "build", note)
+    monkeypatch.setattr(run, "PARTS", dict.fromkeys(parts, lambda: note("part")))
+    run.run_long(run.Totals(), parts)
+    assert events == expected + ["part"] * len(parts)
 
 
 def test_four_parts_overlap_and_the_fifth_waits() -> None:
@@ -137,6 +174,7 @@ RUNNER = """if True:
     run.GATE = {"gate-lab": lambda: iter(stages.run_pytest(a))}
     run.BESIDE_LAB = run.AFTER_LAB = {}
     run.LONG = {"a": lambda: stages.files_stage(a), "b": lambda: stages.files_stage(b), "shared": lambda: stages.run_files(a, b),
+                "split": lambda: stages.run_files(a, b, processes=2),
                 "helm4": lambda: stages.files_stage(a, env=(("TEST_HELM", "helm4"),))}
     run.PARTS = {**run.GATE, **run.LONG}
     sys.exit(run.main())"""
@@ -265,6 +303,23 @@ def test_named_parts_run_side_by_side(checkout: Checkout) -> None:
     checkout.script("a", "Path('build/a-runs').touch(); wait_for('build/b-runs')")
     checkout.script("b", "Path('build/b-runs').touch(); wait_for('build/a-runs')")
     assert sorted(checkout.run("a", "b", "a")) == ["a", "b"]
+    assert checkout.summary == "4 passed, 0 failed, 0 skipped"
+
+
+def test_the_files_of_a_split_part_run_at_the_same_time(checkout: Checkout) -> None:
+    checkout.script("a", "Path('build/a-runs').touch(); wait_for('build/b-runs')")
+    checkout.script("b", "Path('build/b-runs').touch(); wait_for('build/a-runs')")
+    assert sorted(checkout.run("split")) == ["a", "b"]
+    assert checkout.summary == "4 passed, 0 failed, 0 skipped"
+
+
+@pytest.mark.parametrize("name", ["a", "b"])
+@pytest.mark.parametrize("line", ["assert False", "os._exit(0)"], ids=["failure", "crash"])
+def test_a_split_part_resumes_with_the_file_that_failed(checkout: Checkout, name: str, line: str) -> None:
+    checkout.script(name, line)
+    checkout.run("split")
+    assert " 1 failed" in checkout.summary
+    assert checkout.run("split") == name
     assert checkout.summary == "4 passed, 0 failed, 0 skipped"
 
 
