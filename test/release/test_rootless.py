@@ -10,9 +10,9 @@ from test.cluster.cluster import Cluster
 from test.cluster.test_install import assert_dual_stack_service_works, assert_ready_with_least_privilege
 from test.lab.lab import tool
 from test.lab.sandbox import ROOT
+from test.release.layers import CACHE
 from test.release.precompiled import clone_with
 from test.release.test_bare_deploy import provision, write_loader_image
-from test.release.layers import CACHE
 from test.release.workstation import german_locale
 
 BASE = "docker.io/library/debian:trixie-slim"
