@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The tests share one clone and one cluster with registries. Each test starts with nodes that have only MetalLB's images."""
+"""The tests of a process share one cluster with registries. Each test starts with nodes that have only MetalLB's images."""
 
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The tests share one clone, one run of `make dist` and one cluster. Each test starts with nodes that have no metallb-c image."""
+"""The tests of a process share one run of `make dist` and one cluster. Each test starts with nodes that have no metallb-c image."""
 
 import json
 import subprocess
