@@ -23,8 +23,8 @@ from test.schedule import Needs, next_part
 NICE = 19
 SESSION_NICE = 10  # a tenth of the usual share, so that commands with a timeout still progress on a busy machine
 PARTS_AT_ONCE = 3  # most parts have steps that use only one core
-Part = Callable[[], Iterator[Result]]
-Report = tuple[str, list[Result], float]  # a part's name, results and duration in seconds
+type Part = Callable[[], Iterator[Result]]
+type Report = tuple[str, list[Result], float]  # a part's name, results and duration in seconds
 
 
 def run_part(name: str, part: Part) -> Report:

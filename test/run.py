@@ -192,7 +192,7 @@ def run_gate(total: Totals) -> None:
     if earlier := record.current.skip(step):
         count_part(total, step.name, earlier)
         return
-    record.current.finish(step, [result for report in gate_reports() for result in count_part(total, *report)])
+    record.current.finish(step, [*count_part(total, *report) for report in gate_reports()])
 
 
 def resumable(name: str) -> Part:
@@ -210,7 +210,7 @@ def long_needs(names: list[str]) -> dict[str, Needs]:
 
 def run_long(total: Totals, names: list[str]) -> None:
     count_part(total, "build", stages.built("the labs", "release", "asan", "tsan"))  # so that no part replaces a program that is in use
-    for images in sorted({images for name in names for images in IMAGES_OF.get(name, ())}):
+    for images in sorted({*IMAGES_OF.get(name, ()) for name in names}):
         count_part(total, f"build of the images, {images}", image_builds.build(images))  # so that no part compiles beside a timed one
     for name, results, took in run_side_by_side({name: resumable(name) for name in names}, long_needs(names)):
         count_part(total, name, results, took)
