@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from test.chart import sbom
+from test.chart import hardening, sbom
 from test.chart.image import Image
 from test.chart.sbom import IMAGES, LINKED
 from test.platforms.platforms import PLATFORMS, Platform
@@ -33,6 +33,7 @@ def test_image_matches_its_platform_and_is_small(name: str, platform: Platform, 
     assert bool(image.capability(name)) == (name == "speaker")
     program = image.extract(name, tmp_path)
     assert "INTERP" not in subprocess.run(["readelf", "-lW", str(program)], capture_output=True, text=True, check=True).stdout
+    hardening.check(program, platform.oci[0])
     r = subprocess.run(platform.run(str(program), "--help"), capture_output=True, text=True, timeout=60)
     assert "--health-probe-port" in r.stdout + r.stderr, r
 
