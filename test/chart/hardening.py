@@ -6,8 +6,8 @@ import subprocess
 from pathlib import Path
 
 OPTIONS = {"-fstack-protector-strong", "-fstack-clash-protection", "-fstrict-flex-arrays=3", "-ftrivial-auto-var-init=zero"}
-# By OCI architecture. The linker writes this note only if every object has the protection, including those of the libraries.
-CONTROL_FLOW = {"amd64": "x86 feature: IBT, SHSTK", "arm64": "AArch64 feature: BTI, PAC"}
+# By OCI architecture. The linker's note is no evidence, because it is missing if the C library lacks the protection.
+CONTROL_FLOW = {"amd64": {"-fcf-protection=full"}, "arm64": {"-mbranch-protection=standard"}}
 
 
 def readelf(program: Path, *options: str) -> str:
@@ -17,10 +17,9 @@ def readelf(program: Path, *options: str) -> str:
 def check(program: Path, architecture: str) -> None:
     command_lines = re.findall(r"GNU C23 .*", readelf(program, "--string-dump=.GCC.command.line"))
     assert command_lines, "the program does not record its compiler options"
+    expected = OPTIONS | CONTROL_FLOW.get(architecture, set())
     for line in command_lines:
-        assert not OPTIONS - set(line.split()), line
+        assert expected <= set(line.split()), line
     segments = readelf(program, "--segments")
     assert "GNU_RELRO" in segments
     assert re.search(r"GNU_STACK .* RW +0", segments), "the stack is executable"
-    notes = readelf(program, "--notes")
-    assert CONTROL_FLOW.get(architecture, "") in notes, notes
