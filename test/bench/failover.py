@@ -13,7 +13,7 @@ import re
 import statistics
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 from test.bench import keepalived
@@ -61,17 +61,17 @@ def power_loss(labs: Labs) -> Iterator[Row]:
 
 
 class QuietPeriod:
-    """Runs the speakers with FAST and keepalived at each interval side by side, each with its own IPs, and injects no fault.
+    """Runs the speakers and keepalived at each interval side by side, each with its own IPs, and injects no fault.
 
     Takeovers are counted from the logs. The observer counts no move while the owner keeps answering, although a takeover's announcement
     redirects the clients."""
 
-    def __init__(self, s: Scenario) -> None:
-        self.scenario = s
+    def __init__(self, s: Scenario, name: str, intervals_ms: Iterable[int] = ()) -> None:
+        self.scenario, self.name = s, name
         s.serve()
         self.baselines = {ms: keepalived.Keepalived(s, ms, [f"10.4.7.{n}", f"fd00:10:4:0:fb::{n}"])
-                          for n, ms in enumerate(keepalived.INTERVALS_MS, 1)}
-        self.ips = {FAST: s.ips, **{keepalived.label(ms): k.ips for ms, k in self.baselines.items()}}
+                          for n, ms in enumerate(intervals_ms, 1)}
+        self.ips = {name: s.ips, **{keepalived.label(ms): k.ips for ms, k in self.baselines.items()}}
         self.before = self.after = self.takeovers()
         self.observer = Observer(s.lab, *(ip for ips in self.ips.values() for ip in ips), ms=QUIET_S * 1000, interval_ms=20)
         self.timer = threading.Timer(QUIET_S, lambda: setattr(self, "after", self.takeovers()))
@@ -80,7 +80,7 @@ class QuietPeriod:
 
     def takeovers(self) -> dict[str, int]:
         s = self.scenario
-        return {FAST: sum(len(p.lines(event="serviceAnnounced")) for node, p in s.lab.speakers.items() if node != s.owner.name),
+        return {self.name: sum(len(p.lines(event="serviceAnnounced")) for node, p in s.lab.speakers.items() if node != s.owner.name),
                 **{keepalived.label(ms): k.takeovers() for ms, k in self.baselines.items()}}
 
     def rows(self) -> Iterator[Row]:
@@ -90,8 +90,13 @@ class QuietPeriod:
         for what, ips in self.ips.items():
             others = sum(r["announcements"] for ip in ips for mac, r in seen[ip]["macs"].items() if mac != self.scenario.owner.mac)
             moves = max(self.after[what] - self.before[what], sum(seen[ip]["moves"] for ip in ips))
-            yield Row(f"needless moves of two IPs in {QUIET_S:g} s, {what}", moves, 0 if what == FAST else None, "",
+            yield Row(f"needless moves of two IPs in {QUIET_S:g} s, {what}", moves, 0 if what == self.name else None, "",
                       f"{others} announcements by other nodes")
+
+
+def quiet_periods(stack: contextlib.ExitStack) -> list[QuietPeriod]:
+    default, fast = (stack.enter_context(Labs()).scenario(*args) for args in ([], [FAST]))
+    return [QuietPeriod(default, "default"), QuietPeriod(fast, FAST, keepalived.INTERVALS_MS)]
 
 
 def at_rest(labs: Labs) -> Iterator[Row]:
@@ -130,16 +135,16 @@ def measure(labs: Labs, situation: Situation) -> Iterator[Row]:
 
 
 def bench() -> Iterator[Row]:
-    """The quiet period has its own lab and overlaps with the power loss rounds, which use little CPU. No lab starts during that time."""
+    """The quiet periods have their own labs and overlap with the power loss rounds, which use little CPU. No lab starts meanwhile."""
     with Labs() as labs:
         with contextlib.ExitStack() as stack:
             if SELECTED.search("power loss rounds"):
                 labs.scenario()
-            quiet = QuietPeriod(stack.enter_context(Labs()).scenario(FAST)) if SELECTED.search("quiet period") else None
+            quiet = quiet_periods(stack) if SELECTED.search("quiet period") else []
             if SELECTED.search("power loss rounds"):
                 yield from power_loss(labs)
-            if quiet:
-                yield from quiet.rows()
+            for period in quiet:
+                yield from period.rows()
         for situation in SITUATIONS:
             if SELECTED.search(situation.name):
                 yield from measure(labs, situation)
