@@ -51,6 +51,10 @@ def members(target: str, n: int) -> Series:
     return {f'metallb_memberlist_members{{{target},state="alive"}}': f"{n}x60"}
 
 
+def conflicts(values: str, scraped: str) -> Series:
+    return {f'metallb_layer2_conflicts_total{{{A},ip="10.0.0.1"}}': values, f"metallb_k8s_client_updates_total{{{A}}}": scraped}
+
+
 def failovers(values: str) -> Series:
     return {f'metallb_layer2_taken_total{{{A},cause="died"}}': values}
 
@@ -179,6 +183,11 @@ CASES: dict[str, tuple[Series, int, set[str]]] = {
     "a wrong answer": ({f"metallb_layer2_selftest_wrong{{{A}}}": "0 1x10"}, 5, {"MetalLBAddressAnsweredWrong"}),
     "a wrong answer for a moment": ({f"metallb_layer2_selftest_wrong{{{A}}}": "0 1 0x10"}, 5, set()),
     "a foreign claim": ({f'metallb_layer2_conflicts_total{{{A},ip="10.0.0.1"}}': "0 0 1x10"}, 4, {"MetalLBAddressConflict"}),
+    "a claim before a new IP's first scrape": (conflicts("_ _ 1x10", scraped="1x12"), 4, {"MetalLBAddressConflict"}),
+    "such a claim long ago": (conflicts("_ _ 1x60", scraped="1x62"), 30, set()),
+    "a new IP without a claim": (conflicts("_ _ 0x10", scraped="1x12"), 4, set()),
+    "an old claim in a new Prometheus": (conflicts("_ _ 1x10", scraped="_ _ 1x10"), 4, set()),
+    "an old claim after missed scrapes": (conflicts("1 1 _ _ 1x10", scraped="1 1 _ _ 1x10"), 8, set()),
     "a foreign claim long ago": ({f'metallb_layer2_conflicts_total{{{A},ip="10.0.0.1"}}': "0 0 1x60"}, 30, set()),
     "an occupied address is skipped": ({f"metallb_layer2_strangers_total{{{A}}}": "0 0 1x10",
                                         f'metallb_speaker_addresses{{{A},reason="conflict"}}': "_ _ 1 stale"}, 2, set()),
