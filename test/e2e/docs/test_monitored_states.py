@@ -211,7 +211,10 @@ def test_occupied_ip_that_is_announced_anyway_fails_the_self_test(m: Monitor) ->
     printer = m.connect_printer(FIRST)
     m.advertise(f"{FIRST}/28")
     m.lab.service("web", m.lab.web)
-    m.assert_alerts("AddressAnsweredWrong", "AddressConflict")  # the printer's own ARP frames claim the announced IP
+    m.prometheus.wait_value("count(metallb_layer2_conflicts_total)", 1)
+    with RawSocket(m.lab.sandbox, printer) as s:  # its replies to the self-test do not reach the owner, but its own requests do
+        s.send(arp(printer.mac, FIRST, network.CLIENT.ip))
+    m.assert_alerts("AddressAnsweredWrong", "AddressConflict")
     replies = set(m.lab.client.who_has(FIRST))
     assert m.lab.addresses("web") == [FIRST] and printer.mac in replies and len(replies) == 2
 
