@@ -69,8 +69,8 @@ struct informer_conf { /* informer_new() copies this struct and its strings. */
         /* Optional. Called in place of on_state() when a failure gets a new cause that waiting will not cure: the
          * server rejects the credentials or the request, or the TLS handshake fails. */
         void (*on_new_cause)(void *ctx, int code, const char *message);
-        /* Optional. An alternative to on_state(), which is called only when informer_is_refused() changes.
-         * @code is 0 when the refusal has ended. */
+        /* Optional. Called only when informer_is_refused() changes, for callers that need no other state
+         * from on_state(). @code is 0 when the refusal has ended. */
         void (*on_refusal)(void *ctx, int code, const char *message);
         /* For callers that do not classify 403s themselves. If set, on_state() receives a 403 as -EAGAIN
          * while the denial may be transient, and as ERR_DENIED once the permission is known to be missing
