@@ -263,7 +263,7 @@ static const struct row pool_rows[] = {
                 "duplicate definition in namespaces field", nullptr, 0 },
         { "negative priority", POOLS, "IPAddressPool", "CREATE", nullptr,
                 ADDR("10.9.0.0/24") ",'serviceAllocation':{'priority':-5}", nullptr, nullptr, nullptr, 0 },
-        { "an edit that mends nothing", POOLS, "IPAddressPool", "UPDATE", nullptr, ADDR("10.9.0.2"),
+        { "an edit that fixes nothing", POOLS, "IPAddressPool", "UPDATE", nullptr, ADDR("10.9.0.2"),
                 ADDR("10.9.0.1"), "10.9.0.2", nullptr, 0 },
         { "labels of a bad one", POOLS, "IPAddressPool", "UPDATE", nullptr,
                 "{'metadata':{'name':'new','labels':{'a':'b'}},'spec':{'addresses':['10.9.0.1']}}",
