@@ -43,6 +43,12 @@ bool permission_defer(struct permission_state *perm, uint64_t now_ms)
         return is_missing;
 }
 
+void permission_cancel_deferral(struct permission_state *perm)
+{
+        permission_note_inconclusive(perm);
+        perm->retry_ms = 0;
+}
+
 bool permission_note_all_denied(struct permission_state *perm, uint64_t now_ms)
 {
         uint64_t since_ms = perm->all_denied_since_ms ? perm->all_denied_since_ms : now_ms;

@@ -41,6 +41,8 @@ bool permission_note_denied(struct permission_state *perm, uint64_t now_ms);
 /* Like permission_note_denied(), and sets retry_ms: soon while the denial may be temporary, and otherwise after
  * ten minutes. */
 bool permission_defer(struct permission_state *perm, uint64_t now_ms);
+/* Like permission_note_inconclusive(), and makes the next attempt due at once. */
+void permission_cancel_deferral(struct permission_state *perm);
 /* Records a denial at a time when all other requests are denied too. Returns true if the permission is now
  * considered missing. */
 bool permission_note_all_denied(struct permission_state *perm, uint64_t now_ms);

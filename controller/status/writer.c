@@ -218,10 +218,7 @@ static void retry_later(struct writer_job *j, const struct kube_response *res)
  * the RBAC roles yet, or the denial concerns only this object. */
 static void cancel_put_fallback(struct writer *w, const char *resource)
 {
-        struct writer_resource *state = resource_state(w, resource);
-
-        permission_note_inconclusive(&state->patch_permission);
-        state->patch_permission.retry_ms = 0;
+        permission_cancel_deferral(&resource_state(w, resource)->patch_permission);
 }
 
 /* Repeats the job with PUT, after RBAC has denied its PATCH. A stopped writer starts no fallback. */

@@ -370,6 +370,57 @@ static void warm_up(struct fixture *s)
         s->n_responses = s->n[WRITER_DONE] = 0;
 }
 
+static void start_fallback(struct fixture *s)
+{
+        s->fault = 403;
+        s->fault_method = "PATCH";
+        s->faults_left = 1;
+        write_again(s, "a");
+        ck_assert_uint_eq(fake_cluster_requests(s->api, "PUT", nullptr), 1);
+}
+
+static bool fault_was_injected(void *ctx)
+{
+        return ((const struct fixture *)ctx)->faults_left == 0;
+}
+
+TEST(successful_patch_ends_the_put_fallback)
+{
+        struct fixture s;
+
+        fixture_init(&s);
+        warm_up(&s);
+        s.fault = FAKE_CLUSTER_DELAY_REQUEST;
+        s.faults_left = 1;
+        put_service(&s, "slow");
+        (void)send_job(&s, "slow");
+        ck_assert(fake_run_until(&s.loop, fault_was_injected, &s));
+        start_fallback(&s);
+        s.n_responses = 0;
+        fake_cluster_release(s.api);
+        ck_assert(fake_run_until(&s.loop, any_job_done, &s));
+        write_again(&s, "b");
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", nullptr), 1);
+        fixture_fini(&s);
+}
+
+TEST(denied_put_ends_the_put_fallback)
+{
+        struct fixture s;
+
+        fixture_init(&s);
+        start_fallback(&s);
+        s.fault_method = "PUT";
+        s.faults_left = 1;
+        s.n_responses = 0;
+        (void)send_job(&s, "a");
+        ck_assert(fake_run_until(&s.loop, any_job_done, &s));
+        ck_assert_uint_eq(s.n[WRITER_REJECTED], 1);
+        write_again(&s, "b");
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", nullptr), 2);
+        fixture_fini(&s);
+}
+
 static bool sixteen_in_flight(void *ctx)
 {
         const struct fixture *s = ctx;
