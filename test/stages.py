@@ -98,15 +98,15 @@ def run_unit(path: Path, command: list[str] | None = None, timeout_s: int = UNIT
         return rows
 
 
-def run_together(path: Path, judge_speed: bool) -> list[Result]:
-    """Runs all tests of a binary in one process, because under a sanitizer a fork costs more than most tests.
+def run_together(path: Path, command: list[str] | None = None, judge_speed: bool = False) -> list[Result]:
+    """Runs all tests of a binary in one process, because under a sanitizer or qemu a fork costs more than most tests.
 
     After a failure the tests run again in separate processes, which gives a clearer report. The failure counts even if that run passes.
     """
-    rows = run_unit(path, judge_speed=judge_speed, fork=False)
+    rows = run_unit(path, command, judge_speed=judge_speed, fork=False)
     if all(r.outcome == PASS for r in rows):
         return rows
-    alone = run_unit(path, judge_speed=judge_speed)
+    alone = run_unit(path, command, judge_speed=judge_speed)
     return alone if any(r.outcome == FAIL for r in alone) else [r for r in rows if r.outcome == FAIL]
 
 
@@ -138,7 +138,8 @@ def unit_stage(variant: str, cc: str = "gcc", only: tuple[str, ...] = (), select
     cpus = os.cpu_count() or 2
 
     def run(p: Path) -> list[Result]:
-        return run_together(p, judge_speed) if "san" in variant and not TIMED.match(p.name) else run_unit(p, judge_speed=judge_speed)
+        shares_a_process = "san" in variant and not TIMED.match(p.name)
+        return (run_together if shares_a_process else run_unit)(p, judge_speed=judge_speed)
 
     for timed, workers in ((False, 2 * cpus), (True, cpus)):
         with ThreadPoolExecutor(workers) as pool:
@@ -458,8 +459,13 @@ def platform_unit_tests(platform: platforms.Platform, tests: list[str]) -> Itera
     if r.returncode != 0:
         yield Result(f"build of unit tests for {platform.name}", FAIL, r.stderr[-3000:])
         return
+
+    def run(test: str) -> list[Result]:
+        needs_forks = TIMED.match(test) or platforms.has_unsupported(test)
+        return (run_unit if needs_forks else run_together)(where / test, ["env", "UNDER_QEMU=1", *platform.run(str(where / test))])
+
     with ThreadPoolExecutor(os.cpu_count() or 2) as pool:  # more workers would make timing tests fail
-        for rows in pool.map(lambda t: run_unit(where / t, ["env", "UNDER_QEMU=1", *platform.run(str(where / t))]), tests):
+        for rows in pool.map(run, tests):
             yield from (Result(f"{platform.name} {r.name}", r.outcome, r.message) for r in rows if not platforms.is_unsupported(r.name))
 
 

@@ -79,6 +79,10 @@ def unit_tests() -> list[str]:
     return sorted(p.stem for p in (ROOT / "test/unit").rglob("check_*.c") if p.stem not in NOT_UNDER_QEMU)
 
 
+def has_unsupported(program: str) -> bool:
+    return any(name.startswith(f"{program}:") for name in NOT_UNDER_QEMU)
+
+
 def is_unsupported(row: str) -> bool:
     """Returns True if this result name belongs to a test that cannot run under QEMU."""
     return any(f":{test}:" in row for file, _, test in (n.partition(":") for n in NOT_UNDER_QEMU) if test and row.startswith(file + ":"))
