@@ -50,4 +50,4 @@ void membership_leave(struct membership *ms, void (*done)(void *ctx), void *ctx)
 bool membership_is_joined(const struct membership *ms);
 /* Returns the members in a single allocation, which the caller frees with free(). *ret_n is 0 until the
  * cluster has been joined. */
-struct dataplane_member *membership_get_members(const struct membership *ms, size_t *ret_n) MUST_CHECK;
+struct dataplane_member *membership_get_members(struct membership *ms, size_t *ret_n) MUST_CHECK;
