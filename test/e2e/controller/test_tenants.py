@@ -24,6 +24,7 @@ from test.lab.sandbox import ROOT
 
 LAB = {"nodes": 1, "webhooks": True, "api_args": ["--enable-aggregator-routing=true"]}
 SERVICES = "/api/v1/namespaces/default/services"
+NOT_FOR_KUBE_PROXY = {"service.kubernetes.io/service-proxy-name": "none"}  # its rules for a million IPs take 5 GiB and minutes
 # The smallest row of the manual's table: the controller's request and limit, then the speaker's.
 _, CONTROLLER_MIB, _, SPEAKER_MIB = map(int, re.findall(r"(\d+)Mi", re.findall(r"^\| 100 \|.*", (ROOT / "docs/operate.md").read_text(),
                                                                                re.M)[0]))
@@ -76,7 +77,8 @@ def test_other_types_of_service_take_no_memory(lab: Lab, pool: str) -> None:
     for i in range(62):
         create(lab, f"labels{i}", type="ClusterIP", clusterIP="None", labels=labels(14_000))
     for i in range(11):
-        create(lab, f"external{i}", type="ClusterIP", externalIPs=[f"{20 + i}.{n >> 16}.{n >> 8 & 255}.{n & 255}" for n in range(100_000)])
+        create(lab, f"external{i}", type="ClusterIP", labels=NOT_FOR_KUBE_PROXY,
+               externalIPs=[f"{20 + i}.{n >> 16}.{n >> 8 & 255}.{n & 255}" for n in range(100_000)])
     dense = lab.endpoint_slice_object("web", lab.web)
     dense["metadata"] |= {"name": "dense", "labels": {f"{n:x}": "" for n in range(100_000)}}
     lab.api.create("/apis/discovery.k8s.io/v1/namespaces/default/endpointslices", dense)
