@@ -130,6 +130,12 @@ class Late(AssertionError):
     """A wait timed out without seeing an incorrect state, so test/run.py may retry the test once on its own."""
 
 
+def expect_within(limit_s: float, seconds: float, what: str) -> None:
+    """Judges a time that the load of other tests can lengthen."""
+    if seconds >= limit_s:
+        raise Late(f"not within {limit_s:g} s: {what} (it took {seconds:.1f} s)")
+
+
 def wait_until(condition: Any, what: str, timeout: float, pause: float = 0.05, tails: Any = None) -> Any:
     """Polls condition() and returns its first true value. All waits of the lab use this function. On a timeout, the error shows `what`, the
     last value, and the logs from tails()."""

@@ -19,7 +19,7 @@ from test.cluster.node import Machine
 from test.cluster.test_release_upgrade import FAILBACK_S, create_services, rollout_under_traffic
 from test.lab import linux
 from test.lab.lab import NAMESPACE, tool
-from test.lab.process import NotYet
+from test.lab.process import NotYet, expect_within
 from test.release.layers import LayerCache
 from test.release.workstation import TRUSTED, VERSION, Workstation, clone, only_error, running_images
 
@@ -224,7 +224,8 @@ def test_loading_is_quick(user: Workstation) -> None:
     times = {line.split()[0]: time.monotonic() for line in process.stdout if line.strip()}
     seconds = times["Installing"] - times["Loading"]
     print(f"loading three nodes took {seconds:.1f} s")
-    assert process.wait() == 0 and seconds < LOAD_LIMIT_S
+    assert process.wait() == 0
+    expect_within(LOAD_LIMIT_S, seconds, "loading the images into three nodes")
 
 
 def descendants(pid: int) -> list[int]:

@@ -16,6 +16,7 @@ from test.cluster.test_install import assert_dual_stack_service_works, assert_re
 from test.cluster.test_release_upgrade import FAILBACK_S, create_services, install_release, release  # noqa: F401 - a fixture
 from test.lab import network
 from test.lab.lab import NAMESPACE
+from test.lab.process import expect_within
 from test.release.workstation import CLOSED, PLAIN, PRIVATE, TRUSTED, VERSION, Workstation, only_error, running_images
 
 BUILDAH = ("kubectl", "helm", "buildah")
@@ -69,7 +70,7 @@ def test_deploy_ends_in_a_reachable_service(user: Workstation, cluster: Cluster)
     pods = {p["metadata"]["uid"] for p in cluster.program_pods("speaker")}
     assert "pools: kubectl get ipaddresspools.metallb.io" in user.make("deploy", f"REGISTRY={TRUSTED}/me", tools=BUILDAH).stdout
     assert pods == {p["metadata"]["uid"] for p in cluster.program_pods("speaker")}, "unchanged code must not restart the speakers"
-    assert seconds < WARM_LIMIT_S
+    expect_within(WARM_LIMIT_S, seconds, "make deploy with compiled images")
 
 
 def test_nodes_that_cannot_pull_get_one_line_and_a_second_run_succeeds(user: Workstation, cluster: Cluster) -> None:
