@@ -30,6 +30,7 @@ from test.tree import Tree
 
 MAX_RETRIED = 2
 SLOWEST_SHOWN = 10
+LAB_GOGC = "300"  # Kubernetes and Helm take most of the CPU time of the long parts, and need less if they collect garbage less often
 
 
 def e2e(folder: str, *names: str) -> Part:
@@ -209,6 +210,7 @@ def long_needs(names: list[str]) -> dict[str, Needs]:
 
 
 def run_long(total: Totals, names: list[str]) -> None:
+    os.environ.setdefault("LAB_GOGC", LAB_GOGC)
     count_part(total, "build", stages.built("the labs", "release", "asan", "tsan"))  # so that no part replaces a program that is in use
     for images in sorted({*IMAGES_OF.get(name, ()) for name in names}):
         count_part(total, f"build of the images, {images}", image_builds.build(images))  # so that no part compiles beside a timed one

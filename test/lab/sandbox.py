@@ -117,10 +117,10 @@ class Sandbox:
         (self.dir / "init").write_text(f"{self.init_pid} {linux.start_time(self.init_pid)}\n")
 
     def env(self, **more: str) -> dict[str, str]:
-        """Returns a minimal environment, so that the caller's environment cannot affect the lab."""
+        """Returns a minimal environment, so that the caller's environment cannot affect the lab. $LAB_GOGC sets Go's GOGC."""
         path = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
         return {"PATH": path, "LANG": "C.UTF-8", "HOME": str(self.dir / "home"), "LAB_RUN": self.run_id,
-                "PYTHONDONTWRITEBYTECODE": "1", **more}
+                "PYTHONDONTWRITEBYTECODE": "1", "GOGC": os.environ.get("LAB_GOGC", "100"), **more}
 
     # ---- processes ----
 

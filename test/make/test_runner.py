@@ -124,6 +124,7 @@ def test_each_set_of_images_is_built_once_before_the_parts(monkeypatch: pytest.M
         events.append(name)
         yield Result(name, PASS)
 
+    monkeypatch.setenv("LAB_GOGC", "100")  # otherwise run_long() sets it for all later tests
     monkeypatch.setattr(stages, "built", lambda *_: iter(()))
     monkeypatch.setattr(image_builds, "build", note)
     monkeypatch.setattr(run, "PARTS", dict.fromkeys(parts, lambda: note("part")))
