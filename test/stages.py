@@ -254,7 +254,8 @@ def read_junit(xml: Path, env: Env) -> Iterator[Result]:
     for c in ET.parse(xml).getroot().iter("testcase") if xml.exists() else []:
         if c.get("name") is None:  # pytest leaves an empty element for a test that was interrupted
             continue
-        name = f"{(c.get('classname') or '').replace('.', '/')}.py::{c.get('name')}"
+        module, *classes = re.split(r"\.(?=Test)", c.get("classname") or "")
+        name = "::".join((f"{module.replace('.', '/')}.py", *classes, c.attrib["name"]))
         bad = [x.get("message") or "" for x in c if x.tag in ("failure", "error")]
         skipped = c.find("skipped")
         if bad:

@@ -64,6 +64,13 @@ def test_background_commands_end_with_the_runner() -> None:
         runner.communicate(timeout=30)  # returns when the last process has closed the pipe
 
 
+def test_a_result_has_the_name_by_which_pytest_finds_the_test(tmp_path: Path) -> None:
+    xml = tmp_path / "junit.xml"
+    xml.write_text('<r><testcase classname="test.a.test_b" name="test_c"/>'
+                   '<testcase classname="test.a.test_b.TestD" name="test_e[f.G]"/></r>')
+    assert [r.name for r in stages.read_junit(xml, ())] == ["test/a/test_b.py::test_c", "test/a/test_b.py::TestD::test_e[f.G]"]
+
+
 def test_an_interrupted_test_does_not_pass(tmp_path: Path) -> None:
     tests = tmp_path / "test_interrupted.py"
     tests.write_text("def test_good(): pass\ndef test_interrupted(): raise KeyboardInterrupt\n")
