@@ -229,7 +229,7 @@ def test_interfaces(lab: Lab, block: str) -> None:
     lab.advertisement("right", interfaces=["eth0"])
     name = wait_elected(lab, ip, ALL)
     lab.wait_for("the status lists the interfaces in order", lambda: [
-        [i["name"] for i in s["status"].get("interfaces", [])] for s in statuses(lab, "web")] == [["bond0", "eth0", "eth7"]])
+        [i["name"] for i in s.get("status", {}).get("interfaces", [])] for s in statuses(lab, "web")] == [["bond0", "eth0", "eth7"]])
     lab.remove("l2advertisements", "right")
     wait_sole_owner(lab, ip, None)
     assert lab.speakers[name].alive
@@ -315,6 +315,7 @@ def test_each_change_gives_one_status_event_and_log_line(lab: Lab, pool: str) ->
     assert not any(new_logs.values()), new_logs
     lab.service("clock", lab.web)  # a barrier: once its status is written, all earlier writes are done too
     wait_status(lab, "clock", wait_elected(lab, lab.wait_address("clock"), ALL))
+    lab.wait_for("the audit log has that write", lambda: lab.audit.writes(since, user="speaker", resource="servicel2statuses/status"))
     written = [(e.verb, e.resource) for e in lab.audit.writes(since, user="speaker")
                if e.resource.startswith("servicel2statuses")]
     assert sorted(written) == [("create", "servicel2statuses"), ("patch", "servicel2statuses/status")]
