@@ -192,4 +192,4 @@ def test_all_speakers_resume_their_own_ips_without_the_api_server(lab: Lab, web:
     speaker = wait_state_saved(lab, web)  # the state is saved again for the next restart
     assert speaker.lines(msg="synced with the API server", announced=2)
     lab.wait_for("the ServiceL2Status names the node", lambda: [
-        s["status"]["node"] for s in lab.api.items(f"{METALLB}/servicel2statuses")] == [web.node.name])
+        s.get("status", {}).get("node") for s in lab.api.items(f"{METALLB}/servicel2statuses")] == [web.node.name])
