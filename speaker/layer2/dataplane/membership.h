@@ -49,5 +49,6 @@ void membership_leave(struct membership *ms, void (*done)(void *ctx), void *ctx)
 /* True once the cluster's membership is known; see memberlist_initial_join_done(). */
 bool membership_is_joined(const struct membership *ms);
 /* Returns the members in a single allocation, which the caller frees with free(). *ret_n is 0 until the
- * cluster has been joined. */
+ * cluster has been joined. Changes of the awaited members are reported relative to the last call, so there
+ * must be only one caller. */
 struct dataplane_member *membership_get_members(struct membership *ms, size_t *ret_n) MUST_CHECK;
