@@ -127,7 +127,7 @@ class Violation(NotYet):
 
 
 class Late(AssertionError):
-    """A wait timed out without seeing an incorrect state, so test/run.py may retry the test once on its own."""
+    """Something took too long, but no state was incorrect, so test/run.py may retry the test once on its own."""
 
 
 def expect_within(limit_s: float, seconds: float, what: str) -> None:

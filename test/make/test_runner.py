@@ -17,6 +17,7 @@ import pytest
 
 from test import image_builds, lint, run, stages
 from test.background import NICE, Part, run_beside, run_side_by_side
+from test.lab.process import Late, expect_within
 from test.record import Record, Step
 from test.results import FAIL, PASS, Result
 from test.run import CPU_BOUND, IMAGES_OF, LONG, LONGEST, SPLIT, TIMING_SENSITIVE, long_needs
@@ -137,6 +138,13 @@ def test_each_set_of_images_is_built_once_before_the_parts(monkeypatch: pytest.M
     monkeypatch.setattr(run, "PARTS", dict.fromkeys(parts, lambda: note("part")))
     run.run_long(run.Totals(), parts)
     assert events == expected + ["part"] * len(parts)
+
+
+def test_a_missed_time_limit_is_recognized_as_late() -> None:
+    expect_within(60, 59.9, "loading")
+    with pytest.raises(Late) as late:
+        expect_within(60, 60, "loading")
+    assert stages.LATE_MESSAGE.search(late.exconly())
 
 
 def test_four_parts_overlap_and_the_fifth_waits() -> None:
