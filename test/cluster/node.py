@@ -18,7 +18,7 @@ from test.lab.sandbox import Sandbox
 PAUSE = "docker.io/lab/pod:1"
 CNI = "/usr/lib/cni"
 # The weight of all Pods of a cluster in cgroup v1 and v2: that of 20 processes. With the default, they would together get as much CPU time
-# on a busy machine as one kubelet, and lose most of their clients' packets.
+# on a busy machine as one kubelet.
 CPU_WEIGHTS = {"cpu.shares": 20 * 1024, "cpu.weight": 20 * 100}
 # Host-wide sysctls that the kubelet sets. Each node gets private files in their place.
 SYSCTLS = "vm/overcommit_memory vm/panic_on_oom kernel/panic kernel/panic_on_oops kernel/keys/root_maxkeys " \
