@@ -102,7 +102,10 @@ def run_together(path: Path, command: list[str] | None = None, judge_speed: bool
     """Runs all tests of a binary in one process, because under a sanitizer or qemu a fork costs more than most tests.
 
     After a failure the tests run again in separate processes, which gives a clearer report. The failure counts even if that run passes.
+    The programs in TIMED always fork.
     """
+    if TIMED.match(path.name):
+        return run_unit(path, command, judge_speed=judge_speed)
     rows = run_unit(path, command, judge_speed=judge_speed, fork=False)
     if all(r.outcome == PASS for r in rows):
         return rows
@@ -136,11 +139,7 @@ def unit_stage(variant: str, cc: str = "gcc", only: tuple[str, ...] = (), select
     yield from build_units(variant, cc, only)
     programs = [p for p in unit_programs(variant, cc, only) if p.exists() and select(p)]
     cpus = os.cpu_count() or 2
-
-    def run(p: Path) -> list[Result]:
-        shares_a_process = "san" in variant and not TIMED.match(p.name)
-        return (run_together if shares_a_process else run_unit)(p, judge_speed=judge_speed)
-
+    run = partial(run_together if "san" in variant else run_unit, judge_speed=judge_speed)
     for timed, workers in ((False, 2 * cpus), (True, cpus)):
         with ThreadPoolExecutor(workers) as pool:
             for rows in pool.map(run, [p for p in programs if bool(TIMED.match(p.name)) == timed]):
@@ -452,6 +451,12 @@ def soak_stage() -> Iterator[Result]:
 # ---- other CPU architectures ----
 
 
+def run_under_qemu(platform: platforms.Platform, program: Path) -> list[Result]:
+    """A test that qemu cannot run fails, and without a fork it would end the whole program."""
+    run = run_unit if platforms.has_unsupported(program.name) else run_together
+    return run(program, ["env", "UNDER_QEMU=1", *platform.run(str(program))])
+
+
 def platform_unit_tests(platform: platforms.Platform, tests: list[str]) -> Iterator[Result]:
     """Cross-compiles the unit tests for another platform and runs them under qemu."""
     where = ROOT / "build/platforms" / platform.name
@@ -460,13 +465,8 @@ def platform_unit_tests(platform: platforms.Platform, tests: list[str]) -> Itera
     if r.returncode != 0:
         yield Result(f"build of unit tests for {platform.name}", FAIL, r.stderr[-3000:])
         return
-
-    def run(test: str) -> list[Result]:
-        needs_forks = TIMED.match(test) or platforms.has_unsupported(test)
-        return (run_unit if needs_forks else run_together)(where / test, ["env", "UNDER_QEMU=1", *platform.run(str(where / test))])
-
     with ThreadPoolExecutor(os.cpu_count() or 2) as pool:  # more workers would make timing tests fail
-        for rows in pool.map(run, tests):
+        for rows in pool.map(partial(run_under_qemu, platform), (where / test for test in tests)):
             yield from (Result(f"{platform.name} {r.name}", r.outcome, r.message) for r in rows if not platforms.is_unsupported(r.name))
 
 

@@ -18,6 +18,7 @@ import pytest
 from test import image_builds, lint, run, stages
 from test.background import NICE, Part, run_beside, run_side_by_side
 from test.lab.process import Late, expect_within
+from test.platforms import platforms
 from test.record import Record, Step
 from test.results import FAIL, PASS, Result
 from test.run import CPU_BOUND, IMAGES_OF, LONG, LONGEST, SPLIT, TIMING_SENSITIVE, long_needs
@@ -138,6 +139,15 @@ def test_each_set_of_images_is_built_once_before_the_parts(monkeypatch: pytest.M
     monkeypatch.setattr(run, "PARTS", dict.fromkeys(parts, lambda: note("part")))
     run.run_long(run.Totals(), parts)
     assert events == expected + ["part"] * len(parts)
+
+
+@pytest.mark.parametrize("name,forks", [("check_ipam", "no"), ("check_memtrim", "yes"), ("check_reach", "yes")])
+def test_which_programs_fork_under_qemu(tmp_path: Path, name: str, forks: str) -> None:
+    program = tmp_path / name
+    program.write_text('#!/bin/sh\nprintf "ok 1 - $CK_FORK\\n1..1\\n" >"$CK_TAP_LOG_FILE_NAME"\n')
+    program.chmod(0o755)
+    native = next(p for p in platforms.PLATFORMS if p not in platforms.foreign())
+    assert stages.run_under_qemu(native, program) == [Result(f"{name}: {forks}", PASS)]
 
 
 def test_a_missed_time_limit_is_recognized_as_late() -> None:
