@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests the lab itself: a run leaves nothing behind however it ends, and concurrent runs are isolated."""
 
+import contextlib
 import os
 import signal
 import subprocess
@@ -106,6 +107,12 @@ def test_concurrent_runs_are_isolated() -> None:
     finally:
         child.kill()
         child.wait()
+
+
+def test_lab_gogc_reaches_the_processes_of_a_lab(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("LAB_GOGC", "250")
+    with contextlib.closing(sandbox.Sandbox()) as box:
+        assert box.run(["printenv", "GOGC"]).stdout == "250\n"
 
 
 def test_lab_starts_within_a_minute() -> None:
