@@ -24,9 +24,9 @@ def cpu(m: Member) -> float:
 
 
 def memory(m: Member) -> int:
-    """Returns the member's private (unshared) memory in bytes."""
+    """Returns the member's anonymous memory in bytes. The libraries' pages are left out, because the members share them."""
     rollup = Path(f"/proc/{m.child.pid}/smaps_rollup").read_text()
-    return sum(int(line.split()[1]) * 1024 for line in rollup.split("\n") if line.startswith("Private_"))
+    return next(int(line.split()[1]) * 1024 for line in rollup.split("\n") if line.startswith("Anonymous:"))
 
 
 def start_members(cluster: MemberlistCluster, n: int) -> list[Member]:
