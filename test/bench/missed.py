@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The limits of the rows that are known to miss their goals, by unit. Such a row fails only above its limit, and any other above its goal.
 
-A limit is 10 % above the result for a size or a ratio, and 50 % for a time. It may only fall, and no row may be added, so that a program
+Set a limit 10 % above the result for a size or a ratio, and 50 % for a time. It may only fall, and no row may be added, so that a program
 cannot get a little slower with each release. test/make/test_bench.py compares this table with the previous release."""
 
 LIMITS: dict[str, dict[str, float]] = {
