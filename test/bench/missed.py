@@ -22,7 +22,7 @@ LIMITS: dict[str, dict[str, float]] = {
     },
     " s": {
         "cpu time to assign ips to 10,000 services as they are created": 14.3,
-        "cpu time to assign ips to 10,000 services, with metallb's roles": 16.6,
+        "cpu time to assign ips to 10,000 services, with metallb's roles": 15,
         "cpu time to load 10,000 services and slices, all announced by one speaker": 36,
         "cpu time of a speaker while all tenants get their ips, 1,000 tenants with layer 2": 1.95,
         "cpu time of a speaker while all tenants get their ips, 1,000 tenants with bgp": 2.7,
