@@ -54,7 +54,9 @@ def schedules() -> Iterator[Row]:
                                            "--failover-rounds", str(min(CHUNK, half - f))), range(0, half, CHUNK)))
     bad = [line for r in done if r.returncode != 0
            for line in re.findall(r".*FAILED.*", r.stdout) or [f"the simulator ended with status {r.returncode}"]]
-    yield Row(f"random schedules that break a rule, of {2 * half}", len(bad), 0, "", bad[0] if bad else "")
+    for line in bad:
+        print(f"   {line}", flush=True)
+    yield Row(f"random schedules that break a rule, of {2 * half}", len(bad), 0)
 
 
 def false_alarms() -> Iterator[Row]:
