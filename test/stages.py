@@ -52,6 +52,10 @@ THREADS = ("base", "bgp_thread", "candidate_list", "curl_uv", "dataplane", "data
            "webhook")
 # These single events show rare cases in which MetalLB does better: a handover behind a partition, and a conflict decided by name.
 DEPARTURE_SEEDS = (9200514, 9203526)
+# Rare schedules from `make bench PART=schedules`, with what each shows.
+RARE_SCHEDULES = {
+    "a used IP for which a kernel answers": ["--failover-seed", "32420"],
+}
 
 
 def make(*args: str) -> subprocess.CompletedProcess:
@@ -200,6 +204,7 @@ def sim_stage(rounds: int, failover_rounds: int) -> Iterator[Result]:
                                           ("histories, ", "--histories", min(failover_rounds // 10, 500), 100))
               for first in range(0, n, size)]
     chunks += [(f"sim departure of seed {seed}", ["--event-seed", str(seed)]) for seed in DEPARTURE_SEEDS]
+    chunks += [(f"sim {what}", args) for what, args in RARE_SCHEDULES.items()]
     with ThreadPoolExecutor(2) as pool:
         for (name, _), r in zip(chunks, pool.map(lambda c: run(c[1]), chunks)):
             yield Result(name, PASS if r.returncode == 0 else FAIL, (r.stdout + r.stderr)[-3000:])

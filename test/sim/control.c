@@ -114,6 +114,7 @@ static void elect(struct sim_failover_member *m, struct desired *set, unsigned v
         desired_add(set, &ip, lan_name, cluster->named_interface);
         list = candidate_list_get(&cluster->lists, entries, n);
         desired_set_candidates(set, &ip, list);
+        set->vips[set->n - 1].was_used = sim_bit(m->view.used, vip);
         describe_service(m, &set->vips[set->n - 1], sim_tested_service(cluster, vip));
 }
 
@@ -130,10 +131,12 @@ static void apply_changes(struct sim_failover_member *m, const struct desired *s
                 }
         for (const struct desired_vip *v = set->vips; v < set->vips + set->n; v++) {
                 const struct desired_vip *old = desired_find(m->set, &v->ip);
+                const bool is_unchanged = old && old->candidates == v->candidates &&
+                        old->endpoints_digest == v->endpoints_digest && old->was_used == v->was_used &&
+                        desired_local_pods_cmp(&old->local_pods, &v->local_pods) == 0;
                 size_t at;
 
-                if (old && old->candidates == v->candidates && old->endpoints_digest == v->endpoints_digest &&
-                        desired_local_pods_cmp(&old->local_pods, &v->local_pods) == 0)
+                if (is_unchanged)
                         continue;
                 at = desired_put(m->set, v);
                 failover_put_vip(m->failover, at, !old, now_ms);

@@ -110,6 +110,16 @@ static void note_departures(const struct sim_failover_member *m, const struct fa
                 cluster->won_by_name |= UINT64_C(1) << vip % 64;
 }
 
+/* The controller records an IP as used once a speaker has reported that it announces it. */
+static void record_use(const struct sim_failover_member *m, const struct failover_event *ev)
+{
+        struct sim_api *api = &m->cluster->api;
+        const bool is_reported = ev->type == FAILOVER_EVENT_ACQUIRED && sim_api_reaches(m->cluster, m->k);
+
+        if (is_reported)
+                api->used |= UINT64_C(1) << sim_vip_of(&ev->ip) % 64 & ~api->deleted;
+}
+
 static void on_failover_event(void *ctx, const struct failover_event *ev)
 {
         static const char *const types[] = { "acquired", "lost", "blocked", "handover delayed", "conflict",
@@ -120,6 +130,7 @@ static void on_failover_event(void *ctx, const struct failover_event *ev)
         m->cluster->n_conflicts += ev->cause == FAILOVER_CAUSE_FOREIGN_HOST;
         count_reports(m, ev);
         note_departures(m, ev);
+        record_use(m, ev);
         if (ev->type == FAILOVER_EVENT_NOT_FORWARDING)
                 m->cluster->nodes[sim_member_index(ev->node)].failed_check = true;
         if (m->cluster->s->trace)

@@ -133,6 +133,7 @@ void faults_apply(struct schedule *r)
         for (const struct fault *f = r->faults; f < r->faults + r->n_faults; f++)
                 if (is_active(f))
                         add_to_cluster(cluster, f);
+        cluster->api.used &= ~cluster->api.deleted;
         for (unsigned k = 0; k < cluster->n + 2; k++)
                 apply_to_host(r, k);
         for (unsigned k = 0; k < cluster->n; k++)
