@@ -55,6 +55,8 @@ DEPARTURE_SEEDS = (9200514, 9203526)
 # Rare schedules from `make bench PART=schedules`, with what each shows.
 RARE_SCHEDULES = {
     "a used IP for which a kernel answers": ["--failover-seed", "32420"],
+    "a recovered node without a witness": ["--failover-seed", "30126"],
+    "a recovered node that has never reached the owner": ["--failover-seed", "29433"],
 }
 
 

@@ -131,6 +131,7 @@ struct sim_failover_member { /* One speaker process. */
         } *vips; /* One for each VIP of the cluster. */
         uint64_t announce_ms; /* The earliest `due_ms`. */
         uint64_t witness_query_ms; /* Earliest time of the next ARP request to a witness. */
+        uint64_t replied; /* The hosts that have replied to one of its checks on the Services' LAN. */
         unsigned neighbor; /* The last node that was asked to be a witness. */
 
         /* The control loop. Each deadline is UINT64_MAX if nothing is due. */

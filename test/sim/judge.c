@@ -39,6 +39,34 @@ static bool lacks_reference(const struct sim_failover *cluster, unsigned k, unsi
         return cluster->n == 3 && cluster->nodes[k].failed_check && cluster->nodes[owner].host.no_tx;
 }
 
+/* True if node @k reaches no other node on the LAN, so that the first comparison has no reference. */
+static bool is_alone_on_lan(const struct sim_failover *cluster, unsigned k)
+{
+        for (unsigned j = 0; j < cluster->n; j++) {
+                const bool is_reference = j != k && sim_lan_connects(cluster, k, j);
+
+                if (is_reference)
+                        return false;
+        }
+        return true;
+}
+
+/* A node that is alone on the LAN needs a witness to tell which side has the clients. To fail the owner, it must also
+ * have reached it before. An owner without a carrier needs no comparison, because it knows that it is unfit. */
+static bool lacks_evidence(const struct sim_failover *cluster, unsigned k, unsigned owner)
+{
+        const bool has_witness = !cluster->no_gateway || cluster->has_neighbor;
+        const bool needs_failure = cluster->failback_ms == FAILOVER_NO_FAILBACK;
+
+        if (cluster->nodes[owner].host.no_carrier)
+                return false;
+        if (!is_alone_on_lan(cluster, k))
+                return false;
+        if (!has_witness)
+                return true;
+        return needs_failure && !sim_bit(cluster->members[k]->replied, owner);
+}
+
 /* "With --failback-delay=never, only a comparison that proves the owner notForwarding counts." An owner that runs most
  * of the Pods cannot be proven so, and then also keeps the IP from a node @k that has failed a check itself. */
 static bool comparison_counts(
@@ -47,6 +75,8 @@ static bool comparison_counts(
         const struct sim_service *s = &cluster->services[service];
         const bool never = cluster->failback_ms == FAILOVER_NO_FAILBACK;
 
+        if (lacks_evidence(cluster, k, owner))
+                return false;
         if (!sim_service_is_comparable(s))
                 return !never;
         if (lacks_reference(cluster, k, owner))

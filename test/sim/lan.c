@@ -355,12 +355,13 @@ static bool exchange(
         /* A node that gets its own SYN back answers it without the link, as it does with IPv6. */
         if (replies)
                 back = by == m->k ? 0 : transit(cluster, link, by, m->k);
-        if (back >= 0)
-                deliver(cluster, by, m->k,
-                        (struct frame){
-                                .type = CHECK_REPLY, .link = link, .token = c->token, .reset = reset },
-                        there + back);
-        return back >= 0;
+        if (back < 0)
+                return false;
+        m->replied |= (uint64_t)(link == SIM_LAN) << by % 64;
+        deliver(cluster, by, m->k,
+                (struct frame){ .type = CHECK_REPLY, .link = link, .token = c->token, .reset = reset },
+                there + back);
+        return true;
 }
 
 static void send_vip_syn(
