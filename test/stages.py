@@ -57,6 +57,7 @@ RARE_SCHEDULES = {
     "a used IP for which a kernel answers": ["--failover-seed", "32420"],
     "a recovered node without a witness": ["--failover-seed", "30126"],
     "a recovered node that has never reached the owner": ["--failover-seed", "29433"],
+    "a probe that fails just before the end": ["--seed", "13993"],
 }
 
 
