@@ -169,8 +169,7 @@ static bool still_applies(const struct schedule *r, const struct expectation *p)
         const struct sim *s = r->s;
 
         return is_participating(s, p->observer) && s->nodes[p->observer].disturbed_ms <= p->since_ms &&
-                r->last_fault_ms <= p->since_ms &&
-                (p->kind == SEEN_AS_LEFT || s->nodes[p->subject].disturbed_ms <= p->since_ms);
+                r->last_fault_ms <= p->since_ms && s->nodes[p->subject].disturbed_ms <= p->since_ms;
 }
 
 static enum swim_status status_of(const struct sim *s, unsigned y, unsigned x, bool *known)
