@@ -58,6 +58,7 @@ RARE_SCHEDULES = {
     "a recovered node without a witness": ["--failover-seed", "30126"],
     "a recovered node that has never reached the owner": ["--failover-seed", "29433"],
     "a probe that fails just before the end": ["--seed", "13993"],
+    "a leave among members that fast-ping each other": ["--seed", "16018"],
 }
 
 

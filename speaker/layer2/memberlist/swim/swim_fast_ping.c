@@ -90,8 +90,8 @@ void swim_fast_ping_due(struct swim *s, struct swim_fast_ping_target *target)
                         target->node && target->node->vsn[VSN_PMAX] >= PMAX_CRC);
         else if (target->node && target->node->state == SWIM_SUSPECT)
                 swim_send_pair(s, &target->addr, &suspect, &ping, target->node->vsn[VSN_PMAX] >= PMAX_CRC);
-        else
-                swim_send(s, &target->addr, &ping, true);
+        else /* A broadcast is sent only a few times, so these pings would keep it from the other members. */
+                swim_send(s, &target->addr, &ping, false);
         if (target->indirect_only && !swim_target_is_dead(target))
                 send_indirect_pings(s, target, target->round);
 }

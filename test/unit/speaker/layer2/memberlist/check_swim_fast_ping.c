@@ -75,6 +75,23 @@ TEST(pings_at_configured_interval)
         ck_assert_uint_eq(b->n_events, 0);
 }
 
+/* A broadcast is sent only four times in this cluster, and that many pings come before the next gossip round. */
+TEST(pings_do_not_use_up_a_broadcast)
+{
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = fast_pinging_cluster(5);
+        unsigned n_informed = 0;
+
+        b->tuning.gossip_interval = 60000;
+        swim_leave(b->s, b->now_ms);
+        ack_pings_for(b, 4 * INTERVAL, 1);
+        ck_assert(!swim_leave_done(b->s));
+        ck_assert_int_eq(set_targets(b, nullptr, 0), 0);
+        swim_fixture_run(b, b->tuning.gossip_interval);
+        for (int k = 1; k < 5; k++)
+                n_informed += swim_fixture_n_sent(b, MEMBERLIST_MSG_DEAD, "n0", k) > 0;
+        ck_assert_uint_ge(n_informed, b->tuning.gossip_nodes);
+}
+
 TEST(first_miss_triggers_indirect_pings_and_probe)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = fast_pinging_cluster(6);
