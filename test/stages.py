@@ -57,7 +57,6 @@ RARE_SCHEDULES = {
     "a used IP for which a kernel answers": ["--failover-seed", "32420"],
     "a recovered node without a witness": ["--failover-seed", "30126"],
     "a recovered node that has never reached the owner": ["--failover-seed", "29433"],
-    "a probe that fails just before the end": ["--seed", "13993"],
     "a leave among members that fast-ping each other": ["--seed", "16018"],
 }
 

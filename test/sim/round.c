@@ -49,7 +49,7 @@ struct view { /* One member's view of another, according to its events. */
 struct schedule {
         struct sim *s;
         struct rng rng;
-        uint64_t seed, began_ms, last_fault_ms, last_suspicion_ms;
+        uint64_t seed, began_ms, last_fault_ms;
         struct action actions[ACTIONS_MAX];
         size_t n_actions, n_expectations;
         struct expectation expectations[EXPECTATIONS_MAX];
@@ -146,8 +146,6 @@ static void on_event(void *ctx, struct sim *s, struct sim_node *y, const struct 
                 v->down_ms = s->now_ms;
         if (ev->type == SWIM_LEAVE && ev->member->status == SWIM_DEAD)
                 check_death(r, y, x);
-        if (ev->type == SWIM_SUSPECTED)
-                r->last_suspicion_ms = s->now_ms;
         if (ev->type == SWIM_CONFLICT)
                 report_failure(r, "%s sees a conflict about n%u", y->name, x);
 }
@@ -535,18 +533,6 @@ static uint64_t convergence_ms(const struct sim *s)
         return swim_suspicion_deadline(&longest) + MIN(2 * s->conf.n, 20u) * s->tuning.probe_interval + 20000;
 }
 
-/* Lost or late packets can make a probe fail at any time, also just before the end. The suspect then gets the shortest
- * suspicion timeout to refute that. */
-static void await_refutation(struct schedule *r)
-{
-        const struct sim *s = r->s;
-        const uint64_t due_ms = r->last_suspicion_ms + s->tuning.suspicion_mult * s->tuning.probe_interval;
-        const bool may_be_chance = s->loss + s->late > 0 && due_ms > s->now_ms;
-
-        if (may_be_chance)
-                run_and_check(r, due_ms);
-}
-
 /* Checks member @y's final view of the others. @participating marks the members that should be alive. @seen
  * is scratch space with one element per member. */
 static void check_view(struct schedule *r, unsigned y, const bool *participating, bool *seen)
@@ -680,7 +666,6 @@ int sim_run_schedule(uint64_t seed, unsigned members, bool trace)
         }
         if (!r->failed)
                 run_and_check(r, r->s->now_ms + convergence_ms(r->s));
-        await_refutation(r);
         check_end(r);
         ret = r->failed;
         sim_free(r->s);
