@@ -45,8 +45,8 @@ struct sim_service { /* A zeroed struct is a TCP Service with the policy Cluster
 
 struct sim_api { /* The objects in the API. In each mask, bit i % 64 stands for VIP i or node i. */
         uint64_t deleted; /* VIPs that no Service has. */
-        uint64_t
-                used; /* VIPs in the condition UsedIPs. A speaker sees a new one with the next other change. */
+        /* VIPs in the condition UsedIPs. A speaker learns of a new one with the next change of another field. */
+        uint64_t used;
         uint64_t excluded; /* Nodes that may not announce. */
         uint64_t preferred; /* Nodes with a higher score from preferredNodeSelectors. */
         uint64_t cordoned, not_ready;
