@@ -62,13 +62,13 @@ class Capture:
     def __init__(self, lab: Lab, host: network.Host = network.CLIENT, device: str = "eth0", bpf_filter: str = "arp or ip6") -> None:
         self.lab = lab
         self.file = lab.dir / f"{host.name}-{device}.pcap"
-        self._recorder = lab.process(f"record-{host.name}-{device}", [str(lab.build / "lab/record"), device, bpf_filter, str(self.file)],
-                                     netns=host.name)
-        self._recorder.start()
-        lab.wait_for("the capture has started", lambda: "listening on" in self._recorder.log())
+        self.recorder = lab.process(f"record-{host.name}-{device}", [str(lab.build / "lab/record"), device, bpf_filter, str(self.file)],
+                                    netns=host.name)
+        self.recorder.start()
+        lab.wait_for("the capture has started", lambda: "listening on" in self.recorder.log())
 
     def stop(self) -> None:
-        self._recorder.stop()
+        self.recorder.stop()
 
     def timed_frames(self) -> list[tuple[float, bytes]]:
         """Returns (kernel timestamp in seconds, bytes) for each frame so far. Fast, because it does not run tshark."""

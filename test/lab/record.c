@@ -8,6 +8,8 @@
 #include <stdio.h>
 
 constexpr int BUFFER_BYTES = 8 << 20;
+/* Longer frames are cut. Each frame takes this much of the buffer, which would hold only 128 of the default length. */
+constexpr int SNAPSHOT_BYTES = 2048;
 
 static pcap_t *open_interface(const char *name, const char *filter)
 {
@@ -21,6 +23,7 @@ static pcap_t *open_interface(const char *name, const char *filter)
         status = pcap_set_promisc(capture, 1);
         status |= pcap_set_immediate_mode(capture, 1);
         status |= pcap_set_buffer_size(capture, BUFFER_BYTES);
+        status |= pcap_set_snaplen(capture, SNAPSHOT_BYTES);
         if (status != 0)
                 errx(1, "%s: cannot set the capture options", name);
         if (pcap_activate(capture) < 0)

@@ -12,6 +12,8 @@ from pathlib import Path
 import pytest
 
 from test.lab import sandbox
+from test.lab.capture import Capture
+from test.lab.frames import RawSocket, arp
 from test.lab.lab import Lab
 from test.lab.process import wait_until
 from test.lab.sandbox import ROOT
@@ -113,6 +115,18 @@ def test_lab_gogc_reaches_the_processes_of_a_lab(monkeypatch: pytest.MonkeyPatch
     monkeypatch.setenv("LAB_GOGC", "250")
     with contextlib.closing(sandbox.Sandbox()) as box:
         assert box.run(["printenv", "GOGC"]).stdout == "250\n"
+
+
+def test_capture_keeps_a_burst_while_its_recorder_does_not_run() -> None:
+    """On a busy machine, the recorder may get no CPU while a speaker announces all of its IPs."""
+    burst = 1000
+    with Lab(nodes=1, manifests=None) as lab, RawSocket(lab.sandbox) as client:
+        capture = Capture(lab, lab.nodes[0].host, bpf_filter="arp host 10.4.12.1")
+        capture.recorder.signal(signal.SIGSTOP)
+        for _ in range(burst):
+            client.send(arp(client.mac, client.ip, "10.4.12.1"))
+        capture.recorder.signal(signal.SIGCONT)
+        lab.wait_for("all frames are recorded", lambda: len(capture.frames()) == burst, 10)
 
 
 def test_lab_starts_within_a_minute() -> None:
