@@ -50,10 +50,10 @@ WAITING_CALLS = re.compile(r" (uv_run|pthread_create|posix_spawnp?|u?sleep|nanos
 THREADS = ("base", "bgp_thread", "candidate_list", "curl_uv", "dataplane", "dataplane_join", "dataplane_links", "dataplane_ndp",
            "dataplane_nodes", "dataplane_probe", "http_server_tls", "key_rotation", "kube", "metrics", "relist", "telemetry", "warm_start",
            "webhook")
-# These single events show rare cases in which MetalLB does better: a handover behind a partition, and a conflict decided by name.
-DEPARTURE_SEEDS = (9200514, 9203526)
-# Rare schedules from `make bench PART=schedules`, with what each shows.
+# Rare schedules from longer runs of the simulator, with what each shows.
 RARE_SCHEDULES = {
+    "a handover behind a partition": ["--event-seed", "9200514"],
+    "a conflict that is decided by name": ["--event-seed", "9203526"],
     "a used IP for which a kernel answers": ["--failover-seed", "32420"],
     "a recovered node without a witness": ["--failover-seed", "30126"],
     "a recovered node that has never reached the owner": ["--failover-seed", "29433"],
@@ -206,7 +206,6 @@ def sim_stage(rounds: int, failover_rounds: int) -> Iterator[Result]:
                                           ("reverts to a snapshot, ", "--reverts", min(failover_rounds, 3000), 1000),
                                           ("histories, ", "--histories", min(failover_rounds // 10, 500), 100))
               for first in range(0, n, size)]
-    chunks += [(f"sim departure of seed {seed}", ["--event-seed", str(seed)]) for seed in DEPARTURE_SEEDS]
     chunks += [(f"sim {what}", args) for what, args in RARE_SCHEDULES.items()]
     with ThreadPoolExecutor(2) as pool:
         for (name, _), r in zip(chunks, pool.map(lambda c: run(c[1]), chunks)):
