@@ -53,7 +53,7 @@ static bool is_alone_on_lan(const struct sim_failover *cluster, unsigned k)
 
 /* A node that is alone on the LAN needs a witness to tell which side has the clients. To fail the owner, it must also
  * have reached it before. An owner without a carrier needs no comparison, because it knows that it is unfit. */
-static bool lacks_evidence(const struct sim_failover *cluster, unsigned k, unsigned owner)
+static bool cannot_compare_alone(const struct sim_failover *cluster, unsigned k, unsigned owner)
 {
         const bool has_witness = !cluster->no_gateway || cluster->has_neighbor;
         const bool needs_failure = cluster->failback_ms == FAILOVER_NO_FAILBACK;
@@ -75,7 +75,7 @@ static bool comparison_counts(
         const struct sim_service *s = &cluster->services[service];
         const bool never = cluster->failback_ms == FAILOVER_NO_FAILBACK;
 
-        if (lacks_evidence(cluster, k, owner))
+        if (cannot_compare_alone(cluster, k, owner))
                 return false;
         if (!sim_service_is_comparable(s))
                 return !never;
