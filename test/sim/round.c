@@ -7,7 +7,7 @@
  * - A fast ping target that goes silent is missed within a bound, and three times in a row soon after.
  * - A fast ping target that is considered dead and comes back is a member again within a bound.
  * - A partitioned cluster merges soon after the network heals, however long the partition lasted.
- * - A member that leaves is seen as left, not as dead.
+ * - A member that leaves is seen as left, not as dead, unless it crashes or pauses meanwhile.
  * - At the end, all members have the same, correct view, and their pings have been acknowledged. */
 #include <inttypes.h>
 #include <stdarg.h>
