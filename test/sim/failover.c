@@ -117,7 +117,7 @@ static void record_use(const struct sim_failover_member *m, const struct failove
         const bool is_reported = ev->type == FAILOVER_EVENT_ACQUIRED && sim_api_reaches(m->cluster, m->k);
 
         if (is_reported)
-                api->used |= UINT64_C(1) << sim_vip_of(&ev->ip) % 64 & ~api->deleted;
+                api->used |= (UINT64_C(1) << (sim_vip_of(&ev->ip) % 64)) & ~api->deleted;
 }
 
 static void on_failover_event(void *ctx, const struct failover_event *ev)
