@@ -182,6 +182,47 @@ TEST(one_owner_without_gossip, .rows = 4)
                 ck_assert_int_eq(w.silent_ms[v] + w.double_ms[v] + w.moves[v], 0);
 }
 
+static void hang_speaker(struct failover_fixture *fixture, size_t i)
+{
+        failover_fixture_stop(fixture, i, true);
+}
+
+constexpr uint64_t RESTART_GRACE_MS = 60000;
+
+static const struct {
+        void (*inject)(struct failover_fixture *w, size_t i);
+        uint64_t stay_ms;
+        enum failover_move move;
+} OWNER_FAULTS[] = {
+        { failover_fixture_kill, FAILOVER_TIME_MS, FAILOVER_MOVE_NODE_DOWN },
+        { hang_speaker, FAILOVER_METALLB_MS, FAILOVER_MOVE_SPEAKER_DOWN },
+        { failover_fixture_crash, RESTART_GRACE_MS, FAILOVER_MOVE_SPEAKER_DOWN },
+        { failover_fixture_terminate, RESTART_GRACE_MS, FAILOVER_MOVE_SPEAKER_DOWN },
+};
+
+/* The gossip port has always been closed, so the standby has never known the owner as a member. */
+TEST(owner_that_has_never_gossiped_loses_its_vip_at_the_usual_time, .rows = ARRAY_LEN(OWNER_FAULTS))
+{
+        constexpr uint64_t margin_ms = 200;
+
+        failover_fixture_init(&w, 2, A "=n0,n1");
+        w.conf.restart_grace_ms = RESTART_GRACE_MS;
+        w.follow_members = true;
+        w.nodes[1].gossip_partition = 2;
+        for (size_t i = 0; i < 2; i++) {
+                failover_fixture_start(&w, i);
+                failover_fixture_run(&w, 10000);
+        }
+        failover_fixture_measure(&w);
+        OWNER_FAULTS[_i].inject(&w, 0);
+        failover_fixture_run(&w, OWNER_FAULTS[_i].stay_ms - margin_ms);
+        ck_assert_int_eq(w.moves[0], 0);
+        failover_fixture_run(&w, 2 * margin_ms);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+        failover_fixture_run(&w, 10000);
+        expect_one_move(1, OWNER_FAULTS[_i].move, 999);
+}
+
 static void fail_link_and_expect_delay(uint64_t delay_ms)
 {
         failover_fixture_set_link(&w, 0, false);
