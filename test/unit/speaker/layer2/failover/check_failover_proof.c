@@ -189,9 +189,13 @@ TEST(restarted_standby_learns_the_absent_owner, .rows = 2)
         expect_no_move(999);
 }
 
-/* n1 starts after n0 has left memberlist, so it never learns that n0 was a member. It still receives n0's last messages,
- * unless n0 exits first (case 0). In case 3 the speaker of n0 does not return. */
-TEST(standby_that_starts_while_the_owner_exits_waits_for_the_restart_grace, .rows = 4)
+static const struct {
+        uint64_t overlap_ms; /* For this long, the new speaker receives the last messages of the owner's. */
+        bool returns; /* The owner's speaker. */
+} OVERLAPS[] = { { 0, true }, { 50, true }, { 500, true }, { 500, false } };
+
+/* n1 starts after n0 has left memberlist, so it never learns that n0 was a member. */
+TEST(standby_that_starts_while_the_owner_exits_waits_for_the_restart_grace, .rows = ARRAY_LEN(OVERLAPS))
 {
         start_three();
         failover_fixture_terminate(&w, 1);
@@ -200,15 +204,15 @@ TEST(standby_that_starts_while_the_owner_exits_waits_for_the_restart_grace, .row
         failover_fixture_run(&w, 20);
         failover_fixture_send_leave(&w, 0);
         failover_fixture_start(&w, 1);
-        failover_fixture_run(&w, _i == 0 ? 0 : _i == 1 ? 50 : 500);
+        failover_fixture_run(&w, OVERLAPS[_i].overlap_ms);
         failover_fixture_crash(&w, 0);
         failover_fixture_run(&w, w.conf.restart_grace_ms - 2000);
         ck_assert_int_eq(w.moves[0], 0);
         ck_assert_int_eq(failover_fixture_request(&w, 1, true), 0);
-        if (_i < 3)
+        if (OVERLAPS[_i].returns)
                 failover_fixture_start(&w, 0);
         failover_fixture_run(&w, 4000);
-        if (_i < 3)
+        if (OVERLAPS[_i].returns)
                 expect_no_move(999);
         else
                 expect_one_move(1, FAILOVER_MOVE_SPEAKER_DOWN, 0);
