@@ -6,7 +6,8 @@
  * at its end if the dump did not contain them. A failed or interrupted dump is repeated after a delay.
  *
  * If messages were lost because the socket was read too slowly (ENOBUFS), the interfaces are dumped again
- * before returning to the loop, so that no frame is sent with an outdated MAC. */
+ * before returning to the loop, so that no frame is sent with an outdated MAC. If that takes longer than
+ * BATCH_TIME_MAX_MS, the dump continues in the next iteration. */
 #include "speaker/layer2/net/netlink.h"
 
 #include <errno.h>
