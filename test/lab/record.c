@@ -8,7 +8,7 @@
 #include <stdio.h>
 
 constexpr int BUFFER_BYTES = 8 << 20;
-/* Longer frames are cut. Each frame takes this much of the buffer, which would hold only 128 of the default length. */
+/* Longer frames are cut. Each frame takes this much of the buffer. With libpcap's default, only 128 frames would fit. */
 constexpr int SNAPSHOT_BYTES = 2048;
 
 static pcap_t *open_interface(const char *name, const char *filter)
