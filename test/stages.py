@@ -52,8 +52,8 @@ THREADS = ("base", "bgp_thread", "candidate_list", "curl_uv", "dataplane", "data
            "webhook")
 # Rare schedules from longer runs of the simulator, with what each shows.
 RARE_SCHEDULES = {
-    "a handover behind a partition": ["--event-seed", "9200514"],
-    "a conflict that is decided by name": ["--event-seed", "9203526"],
+    "a handover behind a partition, in which MetalLB does better": ["--event-seed", "9200514"],
+    "a conflict that is decided by name, in which MetalLB does better": ["--event-seed", "9203526"],
     "a used IP for which a kernel answers": ["--failover-seed", "32420"],
     "a recovered node without a witness": ["--failover-seed", "30126"],
     "a recovered node that has never reached the owner": ["--failover-seed", "29433"],
