@@ -58,7 +58,7 @@ NOT_UNDER_QEMU: dict[str, str] = {
     **{f"check_reach:{test}": NO_NEIGHBOR_TABLE for test in (
         "gateway_is_a_witness", "live_neighbor_is_found_among_dead_ones", "gateway_that_answers_pings_gets_one_query",
         "queries_for_dead_hosts_are_paced", "neighbor_that_ignores_pings_is_found_behind_a_dead_gateway", "gateway_mac_is_resolved",
-        "hosts_are_read_for_one_interface")},
+        "hosts_are_read_for_one_interface", "gateway_is_lacking_once_its_route_is_gone_and_not_while_it_is_silent")},
     "check_reach:syn_is_answered_and_reset": "the test finds a socket's network namespace with SIOCGSKNS, which qemu does not know",
     "check_execcred:unrunnable_plugin_is_reported": "qemu's vfork copies memory: posix_spawn() does not learn that exec failed",
 }
