@@ -7,7 +7,7 @@ cannot get a little slower with each release. test/make/test_bench.py compares t
 LIMITS: dict[str, dict[str, float]] = {
     "x": {
         "1,000 waiting services to the last status, against bare patches": 1.35,
-        "controller's cpu time for a new service, the last 1,000 of 10,000 against the first 1,000": 1.33,
+        "controller's cpu time for a new service, the last 1,000 of 10,000 against the first 1,000": 1.28,
         "cpu time for one change, with 10,000 services against 10": 1.36,
         "cpu time of plan, 1,000 tenants with label selectors against 100": 13.6,
         "cpu time of plan, 1,000 nodes with a bgppeer each against 100": 14.7,
@@ -35,7 +35,7 @@ LIMITS: dict[str, dict[str, float]] = {
         "kubectl metallb why, 10,000 services": 495,
         "arp answer while 1,000 services are created, p99": 3,
         "ndp answer while 1,000 services are created, p99": 3,
-        "speaker's cpu time for a new service, 1,000 tenants with layer 2": 8.85,
+        "speaker's cpu time for a new service, 1,000 tenants with layer 2": 8.55,
         "speaker's cpu time for a new service, 1,000 tenants with bgp": 6.75,
     },
     " %": {
